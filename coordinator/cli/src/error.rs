@@ -64,6 +64,8 @@ pub(crate) enum CommandError {
     Application(#[from] ApplicationError),
     #[error(transparent)]
     Registrar(#[from] RegistrarError),
+    #[error("do not revoke anything for this file")]
+    Revocation(#[from] warifu_application::RevocationFault),
     #[cfg(feature = "embedded")]
     #[error(transparent)]
     RegistrarStart(#[from] warifu_registrar::StartError),

@@ -15,15 +15,37 @@ use warifu_facts::applications::verified_name;
 use warifu_facts::directory::HolderRow;
 use warifu_facts::{is_csr_of, is_next_csr_of};
 use warifu_pki::{Certificate, TrustAnchor, check_signing_certificate, verify_csr};
+use warifu_protocol::Name;
 use warifu_protocol::key_directory::KeysRow;
 
 use crate::command;
 use crate::config::Config;
 
 /// A CA that needs longer must be served by hand.
-const COMMAND_DEADLINE: Duration = Duration::from_secs(120);
+pub(crate) const COMMAND_DEADLINE: Duration = Duration::from_secs(120);
 
-/// The files of one application.
+/// What the CA is told beside a CSR.
+pub(crate) struct Wanted {
+    pub(crate) licence: Licence,
+    pub(crate) holder: Name,
+    /// The identifier of the application, or else the handle of the key.
+    pub(crate) reference: String,
+    /// Her name in Japanese.
+    pub(crate) name: String,
+}
+
+impl Wanted {
+    pub(crate) fn by(dossier: &Dossier) -> Self {
+        Self {
+            licence: dossier.application.licence,
+            holder: dossier.holder.clone(),
+            reference: dossier.id().to_string(),
+            name: verified_name(dossier).to_string(),
+        }
+    }
+}
+
+/// The files of one application, or of one next key without an application.
 pub(crate) struct Exchange {
     pub(crate) csr: PathBuf,
     pub(crate) certificate: PathBuf,
@@ -31,7 +53,11 @@ pub(crate) struct Exchange {
 
 impl Exchange {
     pub(crate) fn of(config: &Config, dossier: &Dossier) -> Self {
-        let file = |ending| config.ca.directory.join(format!("{}-{}.{ending}", dossier.holder, dossier.short_id()));
+        Self::named(config, &dossier.holder, &dossier.short_id())
+    }
+
+    pub(crate) fn named(config: &Config, holder: &Name, reference: &str) -> Self {
+        let file = |ending| config.ca.directory.join(format!("{holder}-{reference}.{ending}"));
         Self { csr: file("csr"), certificate: file("crt") }
     }
 
@@ -59,7 +85,7 @@ impl Exchange {
     pub(crate) async fn certificate(
         &self,
         config: &Config,
-        dossier: &Dossier,
+        wanted: &Wanted,
         anchors: &[TrustAnchor],
     ) -> Result<Issued, String> {
         let read = || block_in_place(|| files::read_certificates(&self.certificate)).map_err(|error| chain(&error));
@@ -68,7 +94,7 @@ impl Exchange {
             (Err(_), Some(words)) => {
                 // A command that was killed may have left half a file.
                 let _ = files::remove(&self.certificate);
-                command::run(&self.fill_in(words, dossier), &config.directory, &[], COMMAND_DEADLINE).await?;
+                command::run(&self.fill_in(words, wanted), &config.directory, &[], COMMAND_DEADLINE).await?;
                 read()?
             }
             (Err(reason), None) if self.certificate.exists() => return Err(reason),
@@ -77,8 +103,15 @@ impl Exchange {
                 return Err(format!("have the CA certify `{csr}`, and save the certificate as `{certificate}`"));
             }
         };
-        block_in_place(|| check(&self.csr, &found, dossier.application.licence, anchors))
+        block_in_place(|| check(&self.csr, &found, wanted.licence, anchors))
             .map_err(|reason| format!("`{}` is refused: {reason}; replace or delete it", self.certificate.display()))
+    }
+
+    /// Returns true if a certificate from an earlier request answers the CSR that was written.
+    pub(crate) fn is_answered_by(&self, issued: &Issued, licence: Licence, anchors: &[TrustAnchor]) -> bool {
+        let all = std::iter::once(&issued.certificate).chain(&issued.intermediates);
+        let found = Vec::from_iter(all.filter_map(|der| Certificate::parse(der.as_slice()).ok()));
+        block_in_place(|| check(&self.csr, &found, licence, anchors)).is_ok()
     }
 
     /// Returns the certificate in the file, unchecked.
@@ -97,15 +130,15 @@ impl Exchange {
     }
 
     /// The applicant's address and birth date are not among the values, so the CA cannot put them into a certificate.
-    fn fill_in(&self, words: &[String], dossier: &Dossier) -> Vec<String> {
+    fn fill_in(&self, words: &[String], wanted: &Wanted) -> Vec<String> {
         let fill = |word: &String| {
-            word.replace("{role}", dossier.application.licence.role())
-                .replace("{holder}", dossier.holder.as_str())
-                .replace("{application}", &dossier.id().to_string())
+            word.replace("{role}", wanted.licence.role())
+                .replace("{holder}", wanted.holder.as_str())
+                .replace("{application}", &wanted.reference)
                 .replace("{csr}", &self.csr.to_string_lossy())
                 .replace("{certificate}", &self.certificate.to_string_lossy())
                 // Last, so that nothing in the name is replaced.
-                .replace("{name}", verified_name(dossier).as_str().trim_start_matches('-'))
+                .replace("{name}", wanted.name.trim_start_matches('-'))
         };
         words.iter().map(fill).collect()
     }

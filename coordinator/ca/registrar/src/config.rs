@@ -118,9 +118,17 @@ pub(crate) struct LicenceSettings {
 pub(crate) struct CaSettings {
     pub(crate) directory: PathBuf,
     pub(crate) command: Option<Vec<String>>,
+    /// True if `command` also certifies next keys for which nobody has applied.
+    #[serde(default = "default_certify_next_keys")]
+    pub(crate) certify_next_keys: bool,
+    pub(crate) revoke_command: Option<Vec<String>>,
     /// The number of applications whose certificates are fetched at the same time.
     #[serde(default = "default_workers")]
     pub(crate) workers: u16,
+}
+
+const fn default_certify_next_keys() -> bool {
+    true
 }
 
 /// A command such as `openssl ca` damages its database if it runs twice at once.
@@ -225,6 +233,10 @@ impl Config {
                     .as_ref()
                     .is_some_and(|command| lacks(command, "{csr}") || lacks(command, "{certificate}")),
                 "`ca.command` must contain {csr} and {certificate}",
+            ),
+            (
+                self.ca.revoke_command.as_ref().is_some_and(|command| lacks(command, "{order}")),
+                "`ca.revoke_command` must contain {order}, which the CA checks",
             ),
         ];
         faults.into_iter().find(|(is_found, _)| *is_found).map_or(Ok(()), |(_, fault)| Err(fault.to_owned()))

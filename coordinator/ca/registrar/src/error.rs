@@ -105,6 +105,7 @@ impl From<Rejection> for Failure {
         match rejection {
             Rejection::Closed(Stage::Done) => closed("the application is done already"),
             Rejection::Closed(_) => closed("the application is refused already"),
+            Rejection::Accepted => closed("an officer has accepted the application; ask the desk to refuse it"),
             Rejection::CheckNeeded => {
                 let detail = "a person must check this application; read it again, and state what was checked";
                 Self::request(422, ProblemCode::CheckNeeded, detail)

@@ -5,10 +5,13 @@ use std::time::Duration;
 use futures::future::join_all;
 use tokio::task::block_in_place;
 use warifu_application::{
-    ApplicationSigner, CHECKS_MAX, Dossier, Hindrance, Hold, Licence, Reason, RegistrationNumber, Stage,
+    ApplicationSigner, CHECKS_MAX, Dossier, EarlierRevocation, Hindrance, Hold, Licence, Reason, RegistrationNumber,
+    Stage,
 };
 use warifu_client::clock::now;
-use warifu_facts::applications::{Checks, Event, Existing, Need, Observed, Rules, advance, has_card, need, observe};
+use warifu_facts::applications::{
+    Checks, Event, Existing, Match, Need, Observed, Rules, advance, earlier_revocation, has_card, need, observe,
+};
 use warifu_facts::directory::Lookup;
 use warifu_pages::text;
 use warifu_protocol::wire::RevocationQuery;
@@ -23,6 +26,15 @@ use crate::{examine, holder, pinned};
 
 /// The time for the sites while a reader waits. She then gets the stored state, and is not told "ready to sign".
 const READER_DEADLINE: Duration = Duration::from_secs(5);
+
+/// What the cluster knows of an applicant.
+pub(crate) struct Found {
+    /// The holder who has her number.
+    pub(crate) existing: Option<Existing>,
+    /// True if the credential that the application names exists.
+    pub(crate) is_id_used: bool,
+    pub(crate) revocation: Option<EarlierRevocation>,
+}
 
 impl Registrar {
     pub(crate) fn apply(&self, id: Sha256, event: Event<'_>) -> Result<Dossier, Failure> {
@@ -62,11 +74,14 @@ impl Registrar {
     ) -> Result<(), Failure> {
         let (id, stage) = (dossier.id(), dossier.status.stage);
         let holder = if stage == Stage::Review { self.find_holder(dossier).await.ok() } else { None };
+        let revocation = holder.as_ref().map_or(dossier.findings.revocation, |found| found.revocation);
+        let holder = holder.map(|found| (found.existing, found.is_id_used));
         let licence = self.licences.ask(&dossier.application, dossier.birth_date()).await;
         // The certificate may expire while an accepted application is carried out.
         let valid_at = dossier.acceptance().map_or_else(now, |decision| decision.at);
         let signer = self.check_signer(id, cluster, valid_at).await;
-        let checks = Checks { signer: signer.map_err(Hold::from), card: card.map_err(Hold::from), licence, holder };
+        let checks =
+            Checks { signer: signer.map_err(Hold::from), card: card.map_err(Hold::from), licence, holder, revocation };
         *dossier = self.apply(id, Event::Checked(checks.into()))?;
         if let Some(refusal) = &dossier.status.refusal {
             tracing::info!(application = %id, code = refusal.reason.code(), "an application no longer passes its checks");
@@ -141,15 +156,15 @@ impl Registrar {
         holder::existing(&self.sites, (licence, number), card_number, &others).await
     }
 
-    /// Returns the holder who has the applicant's number, and whether the credential that the application names exists.
-    pub(crate) async fn find_holder(&self, dossier: &Dossier) -> Result<(Option<Existing>, bool), Failure> {
+    pub(crate) async fn find_holder(&self, dossier: &Dossier) -> Result<Found, Failure> {
         let application = &dossier.application;
         let mut existing =
             self.existing(application.licence, &application.registration_number, dossier.card_number()).await?;
-        if let Some(existing) = existing.as_mut().filter(|_| application.handover.is_some()) {
+        let lacks_card = |one: &Existing| !has_card(&one.row, application.binding.card);
+        if let Some(existing) = existing.as_mut().filter(|one| application.handover.is_some() || lacks_card(one)) {
             existing.handovers = self.sites.handovers(&[existing.row.credential]).await?.pop().unwrap_or_default();
         }
-        if let Some(existing) = existing.as_mut().filter(|one| !has_card(&one.row, application.binding.card)) {
+        if let Some(existing) = existing.as_mut().filter(|one| lacks_card(one)) {
             let histories = self.sites.histories(&[existing.row.credential]).await?;
             existing.former_cards =
                 histories.iter().flat_map(|history| &history.ended_cards).map(|one| one.card).collect();
@@ -158,7 +173,10 @@ impl Registrar {
             existing.has_leaked = !self.sites.with_leaked_key(&[&existing.row]).await?.is_empty();
         }
         let named = self.sites.look_up(&[Lookup::Credential(application.binding.credential)]).await?;
-        Ok((existing, named.iter().any(|rows| !rows.is_empty())))
+        // Officers have weighed her past once she has a certificate again.
+        let is_back = existing.as_ref().is_some_and(|one| one.how == Match::Licence && one.row.certificate.is_some());
+        let revocation = if is_back { None } else { earlier_revocation(&self.sites, application).await? };
+        Ok(Found { existing, is_id_used: named.iter().any(|rows| !rows.is_empty()), revocation })
     }
 
     /// Brings the stages of applications up to date with the cluster, and returns their next steps.

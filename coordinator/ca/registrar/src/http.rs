@@ -1,5 +1,7 @@
 //! The HTTP interface, with its own description at `/openapi.json`.
 
+mod follow_up;
+
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -27,10 +29,11 @@ use warifu_application::{
     Listed, ORIGINALS_MAX, Originals, OriginalsQuery, Reason, Refusal, SignedDecision, Stage, Submission,
     WithdrawnLicences,
 };
-use warifu_facts::applications::{Match, Obstacle};
+use warifu_client::clock::now;
+use warifu_facts::applications::{Match, Obstacle, could_hand_over};
 use warifu_pages::Explain as _;
 use warifu_protocol::transport::spki_hash;
-use warifu_protocol::{Blob, Fault, KeyRules, Name, Sha256};
+use warifu_protocol::{Blob, CertificateHash, Fault, KeyRules, Name, Sha256};
 
 use crate::config::Role;
 use crate::error::Failure;
@@ -69,7 +72,11 @@ pub(crate) fn described() -> OpenApiRouter<Arc<Registrar>> {
     let mut router = OpenApiRouter::with_openapi(ApiDoc::openapi())
         .routes(routes!(submit))
         .routes(routes!(status))
+        .routes(routes!(withdraw))
         .routes(routes!(credential_of))
+        .routes(routes!(follow_up::contact))
+        .routes(routes!(follow_up::unsent_notices))
+        .routes(routes!(follow_up::ca_requests))
         .routes(routes!(dossiers))
         .routes(routes!(dossier))
         .routes(routes!(unused_certificates))
@@ -127,20 +134,48 @@ async fn status(State(registrar): App, _: Caller, Path(id): Path<String>) -> Rep
     Ok(Json(present(&registrar, id).await?))
 }
 
+/// Withdraws an application for its applicant, until an officer accepts it. Only the client that handed it in can.
+#[utoipa::path(post, path = "/v1/applications/{id}/withdrawal", tag = "portal", params(("id" = String, Path)),
+    responses((status = 200, description = "The request succeeded.", body = ApplicationStatus), Failure))]
+async fn withdraw(
+    State(registrar): App,
+    Caller(portal, _): Caller,
+    Path(id): Path<String>,
+) -> Reply<ApplicationStatus> {
+    let id: Sha256 = id.parse().map_err(malformed)?;
+    let dossier = registrar.store(|store| store.withdraw(id, &portal, now()))?;
+    tracing::info!(application = %id, %portal, "an application was withdrawn");
+    Ok(Json(dossier.status))
+}
+
+#[derive(Deserialize)]
+struct CardQuery {
+    card: Option<CertificateHash>,
+}
+
 /// Returns the credential that the holder of a licence has already, which her application must name.
 #[utoipa::path(get, path = "/v1/holders/{licence}/{number}", tag = "portal",
-    params(("licence" = Licence, Path), ("number" = String, Path)),
+    params(("licence" = Licence, Path), ("number" = String, Path),
+        ("card" = Option<String>, Query, description = "SHA-256 of her My Number Card's authentication certificate.")),
     responses((status = 200, description = "The request succeeded.", body = HolderAnswer), Failure))]
 async fn credential_of(
     State(registrar): App,
     Caller(_name, role): Caller,
     Path((licence, number)): Path<(String, String)>,
+    query: Result<Query<CardQuery>, QueryRejection>,
 ) -> Reply<HolderAnswer> {
     let (licence, number) = (licence.parse::<Licence>().map_err(malformed)?, number.parse().map_err(malformed)?);
-    let existing = registrar.existing(licence, &number, None).await.map_err(|failure| failure.shown_to(role))?;
-    Ok(Json(HolderAnswer {
-        credential: existing.filter(|one| one.how == Match::Licence).map(|one| one.row.credential),
-    }))
+    let Query(CardQuery { card }) = query.map_err(malformed)?;
+    let answer = async {
+        let existing = registrar.existing(licence, &number, None).await?.filter(|one| one.how == Match::Licence);
+        let mut has_handover = false;
+        if let Some((row, card)) = existing.as_ref().map(|one| &one.row).zip(card) {
+            let handovers = registrar.sites.handovers(&[row.credential]).await?;
+            has_handover = handovers.iter().any(|handovers| could_hand_over(row, handovers, card, now()));
+        }
+        Ok(Json(HolderAnswer { credential: existing.map(|one| one.row.credential), has_handover }))
+    };
+    answer.await.map_err(|failure: Failure| failure.shown_to(role))
 }
 
 #[derive(Deserialize)]

@@ -10,10 +10,11 @@
 //!    `metrics`.
 //! 2. Checks: `ocsp`, `issuers` (path and revocation), `pinned`, `register` (the file), `licences`, `examine`, `holder`.
 //! 3. The service: `authority` (the CA), `service` (submissions and decisions), `events` (what feeds the state machine of
-//!    [`warifu_facts::applications`]), `sweep` (the register against the holders), `worker`, `notifier`, `http`, `health`,
-//!    `serve`.
+//!    [`warifu_facts::applications`]), `sweep` (the register against the holders), `ca_requests` (next keys and
+//!    revocations), `worker`, `holder_news`, `notifier`, `http`, `health`, `serve`.
 
 mod authority;
+mod ca_requests;
 mod command;
 mod comparison;
 mod config;
@@ -23,6 +24,7 @@ mod events;
 mod examine;
 mod health;
 mod holder;
+mod holder_news;
 mod http;
 mod issuers;
 mod licences;

@@ -6,7 +6,7 @@ use warifu_facts::applications::{has_card, is_cluster_clear};
 use warifu_facts::directory::PendingRow;
 use warifu_pages::{Explain as _, Text, text};
 use warifu_protocol::handover::{Handover, HandoverState};
-use warifu_protocol::{InboxEntry, Name, Note, Reference, Sha256, UnixMillis};
+use warifu_protocol::{CredentialId, InboxEntry, Name, Note, Reference, Sha256, UnixMillis};
 
 /// The input of the command in `[notices]`.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -19,6 +19,14 @@ pub(crate) struct Notice {
     pub(crate) application: Option<Sha256>,
     pub(crate) holder: Option<Name>,
     pub(crate) text: Text,
+}
+
+/// A notice whose cause the cluster goes on showing. It has no contact yet.
+pub(crate) struct HolderNotice {
+    pub(crate) credential: CredentialId,
+    pub(crate) notice: Notice,
+    /// The time after which its cause is no longer read.
+    pub(crate) until: UnixMillis,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
@@ -34,6 +42,11 @@ pub(crate) enum Kind {
     PresentKeyKept,
     HandoverMade,
     HandoverUsed,
+    Suspended,
+    Revoked,
+    NextKey,
+    CardEnding,
+    CertificateEnding,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
@@ -124,16 +137,17 @@ impl Notice {
         Self::new(Kind::OrderWaiting, Recipient::Officers, text, &occasion)
     }
 
-    pub(crate) fn of_pending(PendingRow { person, effective_at, order, .. }: &PendingRow) -> Self {
+    pub(crate) fn of_pending(PendingRow { person, effective_at, order, .. }: &PendingRow) -> HolderNotice {
         let at = effective_at.format_in_japan("%Y-%m-%d %H:%M");
         let text = text!(
             "あなたの署名用の鍵に追加されたカードが、{at} から使えるようになります。お心当たりがなければ、ただちに登録局へご連絡ください。",
             "Another card can use your signing key from {at} JST. If you did not ask for that, tell the registration authority at once."
         );
-        Self {
+        let notice = Self {
             holder: Some(person.holder.clone()),
             ..Self::new(Kind::CardPending, Recipient::Holder, text, &order.to_string())
-        }
+        };
+        HolderNotice { credential: person.credential, notice, until: *effective_at }
     }
 
     /// Returns the notices that a handover was made and used, as far as that happened at or after `since`.
@@ -169,7 +183,7 @@ impl Notice {
     }
 
     /// `occasion` tells notices with the same text apart.
-    fn new(event: Kind, to: Recipient, text: Text, occasion: &str) -> Self {
+    pub(crate) fn new(event: Kind, to: Recipient, text: Text, occasion: &str) -> Self {
         let id = hex::encode(&warifu_protocol::canonical::sha256(format!("{} {occasion}", text.en).as_bytes())[..16]);
         Self { id, event, to, contact: None, application: None, holder: None, text }
     }

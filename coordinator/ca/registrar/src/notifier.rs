@@ -43,12 +43,8 @@ pub(crate) async fn deliver(registrar: &Registrar, words: &[String]) {
 
 async fn watch(registrar: &Registrar) -> Result<(), Failure> {
     let client = registrar.sites.client();
-    for row in pending_bindings(client).await? {
-        registrar.store(|store| {
-            let contact = store.known_contact(row.person.credential)?;
-            store.queue(&Notice { contact, ..Notice::of_pending(&row) }, now())
-        })?;
-    }
+    let pending = pending_bindings(client).await?.iter().map(Notice::of_pending).collect();
+    registrar.store(|store| store.tell_once(pending, now()))?;
     let entries = open_entries(client).await?;
     let mut waiting = entries.iter().filter(|entry| entry.state != InboxState::Submitting);
     waiting.try_for_each(|entry| registrar.store(|store| store.queue(&Notice::of_order(entry), now())))
@@ -86,11 +82,16 @@ async fn watch_handovers(registrar: &Registrar) -> Result<(), Failure> {
 }
 
 async fn deliver_due(registrar: &Registrar, words: &[String]) -> Result<(), Failure> {
-    while let Some(notice) = registrar.store(|store| store.next_notice(now()))? {
+    // A long queue must not keep the cluster from being watched.
+    let began = Instant::now();
+    while began.elapsed() < WATCH_PAUSE
+        && let Some(notice) = registrar.store(|store| store.next_notice(now()))?
+    {
         let input = format!("{}\n", serde_json::to_string(&notice).expect("notices serialize to JSON"));
         match command::run(words, &registrar.config.directory, input.as_bytes(), COMMAND_DEADLINE).await {
             Ok(_) => registrar.store(|store| store.delivered(&notice.id))?,
             Err(reason) => {
+                registrar.store(|store| store.not_delivered(&notice.id, &reason))?;
                 let reason =
                     notice.contact.iter().fold(reason, |reason, contact| reason.replace(contact.as_str(), "CONTACT"));
                 tracing::warn!(notice = notice.id, event = ?notice.event, reason, "a notice was not delivered, and is tried again");

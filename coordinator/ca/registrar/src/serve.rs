@@ -29,7 +29,7 @@ use crate::licences::Licences;
 use crate::pinned::Misfits;
 use crate::service::Registrar;
 use crate::store::{Backup, Store};
-use crate::{http, notifier, withdrawn, worker};
+use crate::{holder_news, http, notifier, withdrawn, worker};
 
 /// Connections of portals and desks, below the usual limit on open files. Further ones are closed at once.
 const CONNECTIONS_MAX: u32 = 512;
@@ -76,8 +76,9 @@ pub fn start(config: Config) -> Result<Serving, StartError> {
     tasks.spawn(async move { worker::watch_recoveries(&watching).await });
     tasks.spawn(async move { withdrawn::watch_register(&comparing).await });
     if let Some(notices) = registrar.config.notices.clone() {
-        let registrar = Arc::clone(&registrar);
-        tasks.spawn(async move { notifier::deliver(&registrar, &notices.command).await });
+        let [delivering, reading] = [(); 2].map(|()| Arc::clone(&registrar));
+        tasks.spawn(async move { notifier::deliver(&delivering, &notices.command).await });
+        tasks.spawn(async move { holder_news::watch(&reading).await });
     }
     Ok(Serving { address, registrar, health, tls, handle, server, tasks })
 }

@@ -8,7 +8,7 @@ use warifu_application::{ApplicationStatus, Dossier, OfficerVerdict, Reason, Sig
 use warifu_client::clock::now;
 use warifu_client::cluster::{ChainMemory, Trust};
 use warifu_client::files;
-use warifu_facts::applications::{Event, Rejection, place};
+use warifu_facts::applications::{Event, Rejection, note_revocation, place};
 use warifu_facts::{Asker, Sites};
 use warifu_pki::Certificate;
 use warifu_protocol::canonical::sha256;
@@ -155,8 +155,9 @@ impl Registrar {
         let answer = self.licences.ask(&dossier.application, dossier.birth_date()).await;
         examine::judge(&mut dossier, answer);
         if dossier.status.stage == Stage::Review {
-            let (existing, is_id_used) = self.find_holder(&dossier).await?;
-            place(&mut dossier, existing, is_id_used, now())?;
+            let found = self.find_holder(&dossier).await?;
+            place(&mut dossier, found.existing, found.is_id_used, now())?;
+            note_revocation(&mut dossier, found.revocation);
             card?;
             // Her earlier application must not be in the way if it would fail now.
             let mut earlier = self.store(|store| store.of_holder(&dossier.application.holder()))?;

@@ -15,7 +15,8 @@ use warifu_facts::{Fact, FactsError};
 use warifu_protocol::key_directory::KeysRow;
 use warifu_protocol::{ClusterRecord, Sha256};
 
-use crate::authority::Exchange;
+use crate::authority::{Exchange, Wanted};
+use crate::ca_requests::{self, Rounds};
 use crate::error::Failure;
 use crate::service::Registrar;
 use crate::store::Mark;
@@ -35,6 +36,7 @@ const UPKEEP_PAUSE: Duration = Duration::from_secs(60 * 60);
 /// Advances accepted applications, forever.
 pub(crate) async fn advance(registrar: &Registrar) {
     let (mut failed, mut last_error, mut next_check) = (BTreeMap::new(), None, Instant::now());
+    let mut rounds = Rounds::default();
     loop {
         failed.retain(|_, at: &mut Instant| at.elapsed() < RETRY_PAUSE);
         registrar.streaks.prune();
@@ -49,6 +51,8 @@ pub(crate) async fn advance(registrar: &Registrar) {
         // One failed pass may be an election, for which officers should go on waiting.
         *registrar.stall.lock() = last_error.and(error.as_ref()).map(Failure::to_string);
         last_error = error;
+        // In this task, so that the CA never gets the same key from both, nor more commands at once than `ca.workers`.
+        rounds.take_turn(registrar).await;
         tokio::time::sleep(BUSY_PAUSE).await;
         let _ = tokio::time::timeout(IDLE_PAUSE, registrar.work.notified()).await;
     }
@@ -135,7 +139,15 @@ async fn certify(
     let (outcome, was_asked) = match written {
         Ok(false) => return Ok(true),
         Ok(true) => {
-            (exchange.certificate(config, &dossier, &config.rules(cluster).anchors).await, config.ca.command.is_some())
+            let (wanted, anchors) = (Wanted::by(&dossier), config.rules(cluster).anchors);
+            let earlier = match next {
+                Some(keys) => ca_requests::certificate_for(registrar, &dossier, keys, cluster).await?,
+                None => None,
+            };
+            match earlier.filter(|issued| exchange.is_answered_by(issued, wanted.licence, &anchors)) {
+                Some(issued) => (Ok(issued), false),
+                None => (exchange.certificate(config, &wanted, &anchors).await, config.ca.command.is_some()),
+            }
         }
         Err(reason) => (Err(reason), false),
     };
@@ -223,6 +235,9 @@ pub(crate) async fn upkeep(registrar: &Registrar) {
     loop {
         if let Ok(count @ 1..) = registrar.store(|store| store.forget_notices(now())) {
             tracing::error!(count, "gave up notices that were never delivered");
+        }
+        if let Err(error) = registrar.store(|store| store.forget_ca_requests(now())) {
+            tracing::error!(%error, "cannot forget old requests to the CA");
         }
         match registrar.store(|store| store.erase_due(now(), registrar.config.keep_years)) {
             Ok(erasures) if !erasures.is_empty() => {

@@ -14,7 +14,7 @@ use warifu_client::files::{self, MODE_SECRET};
 use warifu_client::handover::{HandoverCode, HandoverCodeError};
 use warifu_pages::Explain as _;
 use warifu_protocol::canonical::sha256;
-use warifu_protocol::{Blob, CredentialId, Note, Sha256};
+use warifu_protocol::{AuthenticatorKind, Blob, CertificateHash, CredentialId, Note, Sha256};
 use zeroize::Zeroizing;
 
 use crate::args::{CardArgs, ConnectionArgs, RegistrarArgs, check_new_file, prompt_pin};
@@ -24,7 +24,8 @@ use crate::error::CommandError;
 #[derive(clap::Args, Debug)]
 #[command(
     after_help = "The card's authentication key signs its binding, and its signature key signs the application. \
-    Each PIN is asked for once. A holder who has a key gets a renewal, or an additional card.\n\n\
+    Each PIN is asked for once. A holder who has a key gets a renewal, or an additional card. To correct an \
+    application that no officer has accepted, apply again with the same card.\n\n\
     Example:\n  \
     warifu apply --name '試験 花子' --latin-name 'Hanako Shiken' --licence dentist --number 123456 \\\n    \
     --registered 2010-04-01 --card mnc --genesis genesis.toml --registrar https://registrar:8444"
@@ -84,6 +85,9 @@ pub(crate) struct ApplyArgs {
     /// Read the handover code from this file instead of prompting
     #[arg(long, value_name = "FILE", conflicts_with = "bound_card")]
     handover_file: Option<PathBuf>,
+    /// Apply without the code although you have made a handover; the card then waits for a notice period
+    #[arg(long, conflicts_with_all = ["handover", "handover_file"])]
+    without_handover: bool,
     /// Signed genesis file of the cluster
     #[arg(long, value_name = "FILE", env = "WARIFU_GENESIS")]
     genesis: PathBuf,
@@ -140,7 +144,22 @@ pub(crate) async fn run(args: ApplyArgs) -> Result<(), CommandError> {
 
     let selected = CardArgs::for_trial_card(args.card.clone(), args.pin_file.clone());
     let mut card = args.choice().open(Some(prompt_pin))?;
-    let (pin, kind) = (selected.pin(card.as_ref())?, args.choice().kind(card.as_ref()));
+    let kind = args.choice().kind(card.as_ref());
+    let is_unapproved = code.is_none() && args.bound_card.is_none() && !args.without_handover;
+    if let Some(registrar) = &registrar
+        && is_unapproved
+        && credential.is_some()
+        && kind == AuthenticatorKind::MyNumberCard
+        && registrar
+            .has_handover(args.licence, &args.number, CertificateHash::new(sha256(&card.certificate()?)))
+            .await?
+    {
+        let missing = "you have made a handover code: pass --handover or --handover-file, or else --without-handover, \
+            which takes a notice period / 引き継ぎコードを作成済みです。--handover か --handover-file で入力してください。\
+            コードがなければ --without-handover を付けます（予告期間がかかります）";
+        return Err(CommandError::Usage(missing.to_owned()));
+    }
+    let pin = selected.pin(card.as_ref())?;
     let mut application = applicant.fill_in(cluster, credential, kind, card.as_mut(), &pin, now())?;
     application.handover = code.map(|code| code.approve(&application.binding));
     application.kana = args.kana.clone();

@@ -5,6 +5,7 @@ mod approval_batches;
 mod by_ocsp;
 mod month;
 mod renewals;
+mod routine;
 
 use std::fs::{self, OpenOptions};
 use std::io::Write as _;
@@ -442,7 +443,8 @@ async fn apply_at_the_agent(office: &Office) -> anyhow::Result<String> {
 /// The refusals that depend on the HTTP interface. The registrar's own tests have the others.
 async fn refusals(office: &Office) -> anyhow::Result<()> {
     office.refused(&apply("a", 999, ""), &["licence-unknown", "does not have this number", "名簿にありません"])?;
-    office.refused(&apply("a", 1, ""), &["application-open"])?;
+    office.card("second", NAME, 1)?;
+    office.refused(&apply("second", 1, ""), &["application-open"])?;
     let client = |name: &str| office.files.connection(&office.run.cluster, name).client();
     let portal = client(LocalCluster::CLIENT_CLINIC)?;
     let code = |outcome: Result<Value, warifu_api::ApiError>| Some(outcome.err()?.problem()?.code().to_owned());

@@ -4,9 +4,10 @@ use serde::Deserialize as _;
 use warifu_api::{ApiClient, ApiError, Problem};
 use warifu_client::connection::{Connection, ConnectionError};
 use warifu_client::error::ErrorKind;
-use warifu_protocol::{CredentialId, Sha256};
+use warifu_protocol::{CertificateHash, CredentialId, Note, Sha256};
 
 use crate::application::APPLICATION_BYTES_MAX;
+use crate::ca_request::{CaRequest, CaRequestPage};
 use crate::cms::CMS_BYTES_MAX;
 use crate::dossier::{Dossier, DossierPage};
 use crate::findings::Hold;
@@ -15,6 +16,7 @@ use crate::messages::{
     ApplicationStatus, CHECKS_MAX, Erasure, ErasurePage, HolderAnswer, KeyTerms, LicencePage, Listed, ORIGINALS_MAX,
     OfficerVerdict, Originals, OriginalsQuery, SignedDecision, Stage, Submission,
 };
+use crate::notices::{ContactAnswer, UnsentNotices};
 use crate::receipt::ReceiptNumber;
 use crate::refusal::{Reason, Refusal};
 use crate::withdrawn::WithdrawnLicences;
@@ -140,6 +142,52 @@ impl RegistrarClient {
         number: &RegistrationNumber,
     ) -> Result<Option<CredentialId>, RegistrarError> {
         Ok(self.0.get::<HolderAnswer>(&format!("/v1/holders/{licence}/{number}")).await?.credential)
+    }
+
+    /// Returns true if a handover of this holder could approve this My Number Card.
+    pub async fn has_handover(
+        &self,
+        licence: Licence,
+        number: &RegistrationNumber,
+        card: CertificateHash,
+    ) -> Result<bool, RegistrarError> {
+        Ok(self.0.get::<HolderAnswer>(&format!("/v1/holders/{licence}/{number}?card={card}")).await?.has_handover)
+    }
+
+    /// Withdraws an application that this client handed in, and that no officer has decided. The call may be repeated.
+    pub async fn withdraw(&self, id: Sha256) -> Result<ApplicationStatus, RegistrarError> {
+        Ok(self.0.post(&format!("/v1/applications/{id}/withdrawal"), &()).await?)
+    }
+
+    /// Returns the address to which a holder's notices go. The registrar logs the request.
+    pub async fn contact(&self, credential: CredentialId) -> Result<Option<Note>, RegistrarError> {
+        Ok(self.0.get::<ContactAnswer>(&format!("/v1/contacts/{credential}")).await?.contact)
+    }
+
+    /// Returns one page of the notices that could not be sent. `after` is 0 at first.
+    pub async fn unsent_notices(&self, after: i64) -> Result<UnsentNotices, RegistrarError> {
+        Ok(self.0.get(&format!("/v1/unsent-notices?after={after}")).await?)
+    }
+
+    /// Returns one page of the open requests to the CA, of one credential or of all. `after` is 0 at first.
+    pub async fn ca_requests(
+        &self,
+        credential: Option<CredentialId>,
+        after: i64,
+    ) -> Result<CaRequestPage, RegistrarError> {
+        let filter = credential.map(|credential| format!("&credential={credential}")).unwrap_or_default();
+        Ok(self.0.get(&format!("/v1/ca-requests?after={after}{filter}")).await?)
+    }
+
+    /// As [`Self::ca_requests`], for all pages.
+    pub async fn all_ca_requests(&self) -> Result<Vec<CaRequest>, RegistrarError> {
+        let (mut all, mut next) = (Vec::new(), Some(0));
+        while let Some(after) = next {
+            let page = self.ca_requests(None, after).await?;
+            all.extend(page.requests);
+            next = page.next.filter(|next| *next > after);
+        }
+        Ok(all)
     }
 
     /// Returns one page of the applications in these stages; without stages, of all applications.

@@ -9,7 +9,7 @@ use warifu_protocol::{AuthenticatorKind, Blob, CertificateHash, CredentialId, Na
 
 use crate::application::Application;
 use crate::doubt::Doubt;
-use crate::findings::{Findings, Hindrance, Hold, Outlook};
+use crate::findings::{EarlierRevocation, Findings, Hindrance, Hold, Outlook};
 use crate::messages::{ApplicationStatus, Decision, OfficerVerdict, SignedDecision, Stage};
 use crate::receipt::ReceiptNumber;
 use crate::refusal::{Reason, Refusal};
@@ -300,14 +300,20 @@ impl Dossier {
         (self.findings.problem_ja, self.problem) = problem.map(|text| (text.ja, text.en)).unzip();
     }
 
-    /// Describes the handover, the key of a renewal, and the time from which the card can sign.
+    /// Describes an earlier revocation, the handover, the key of a renewal, and the time from which the card can sign.
     #[must_use]
     pub fn remarks(&self) -> Vec<Text> {
         let handover = text!(
             "カードの引き継ぎです。更新前のカードと置き換え、予告期間はありません。",
             "a handover: the card replaces her old one, without a notice period"
         );
+        let no_code = text!(
+            "引き継ぎコードを作成済みですが、入力されていません。受理の前にコードを付けて申請し直せば、予告期間はかかりません。",
+            "she has made a handover code, but gave none; if she applies with it before the acceptance, no notice period is needed"
+        );
         let all = [
+            self.findings.revocation.map(EarlierRevocation::text),
+            (self.findings.lacks_handover_code && self.status.stage == Stage::Review).then_some(no_code),
             self.application.handover.is_some().then_some(handover),
             self.findings.key.as_ref().map(Explain::text),
             self.status.outlook.map(Outlook::text),

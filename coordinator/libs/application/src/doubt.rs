@@ -26,6 +26,7 @@ pub enum Doubt {
     LicenceDenied,
     FormerCard,
     KeyLeaked,
+    RevokedBefore,
 }
 
 impl Doubt {
@@ -94,6 +95,9 @@ impl Doubt {
                 "既存の鍵は漏えいしています（keyCompromise）。証明書は次の鍵にのみ発行されます",
                 "her present key HAS LEAKED (keyCompromise), so only a next key can be certified",
             ),
+            Self::RevokedBefore => {
+                ("この方の以前の鍵は永久停止されています", "an earlier credential of hers WAS REVOKED")
+            }
             Self::CredentialSuspended => {
                 ("既存の鍵またはカードは停止中です", "the credential or this card is suspended")
             }

@@ -4,7 +4,8 @@ use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 use warifu_pages::{Text, messages, text};
 use warifu_protocol::directory::HolderRow;
-use warifu_protocol::{Blob, UnixMillis};
+use warifu_protocol::stop_reason::StopReason;
+use warifu_protocol::{Blob, CredentialId, UnixMillis};
 
 use crate::doubt::Doubt;
 use crate::refusal::{Reason, Refusal};
@@ -34,6 +35,31 @@ pub struct Findings {
     /// It stays at any stage, until a CRL lists it or it expires.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub unused: Option<UnusedCertificate>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub revocation: Option<EarlierRevocation>,
+    /// True if she has a handover for this card, but gave no code.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub lacks_handover_code: bool,
+}
+
+/// The latest revocation of a credential with the applicant's licence.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize, ToSchema)]
+pub struct EarlierRevocation {
+    pub credential: CredentialId,
+    pub at: UnixMillis,
+    pub reason: StopReason,
+}
+
+impl EarlierRevocation {
+    #[must_use]
+    pub fn text(self) -> Text {
+        let (day, Text { ja, en }) = (self.at.format_in_japan("%Y-%m-%d"), self.reason.text());
+        let credential = self.credential;
+        text!(
+            "以前の鍵（{credential}）は、{day} に永久停止されました。理由：{ja}",
+            "her credential {credential} was revoked on {day}, for the reason: {en}"
+        )
+    }
 }
 
 /// The certificate of a next key that was cancelled or lost. The cluster never had it.

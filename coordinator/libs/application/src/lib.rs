@@ -6,6 +6,7 @@
 
 mod anchor;
 mod application;
+mod ca_request;
 mod client;
 pub mod cms;
 mod dossier;
@@ -13,8 +14,10 @@ mod doubt;
 mod findings;
 mod licence;
 mod messages;
+mod notices;
 mod receipt;
 mod refusal;
+mod revocation;
 mod signer;
 mod withdrawn;
 
@@ -23,18 +26,21 @@ mod tests;
 
 pub use anchor::SignerAnchor;
 pub use application::{APPLICATION_BYTES_MAX, Applicant, Application, FieldError};
+pub use ca_request::{CaProblem, CaRequest, CaRequestPage, CaTask};
 pub use client::{RegistrarClient, RegistrarError};
 pub use dossier::{Dossier, DossierPage, Issued, LicenceAnswer, LicenceSource, LicenceVerdict, Task};
 pub use doubt::Doubt;
-pub use findings::{Findings, Hindrance, Hold, Leftover, Outlook, RenewedKey, UnusedCertificate};
+pub use findings::{EarlierRevocation, Findings, Hindrance, Hold, Leftover, Outlook, RenewedKey, UnusedCertificate};
 pub use licence::{Licence, LicenceError, RegistrationNumber};
 pub use messages::{
     ApplicationStatus, CHECKS_MAX, Decision, Erasure, ErasurePage, GivenTerms, HolderAnswer, KeyTerms, LicenceFinding,
     LicencePage, LicenceRow, Listed, ORIGINALS_MAX, OfficerVerdict, Originals, OriginalsQuery, SignedDecision, Stage,
     Submission,
 };
+pub use notices::{ContactAnswer, UnsentNotice, UnsentNotices};
 pub use receipt::ReceiptNumber;
 pub use refusal::{Reason, Refusal};
+pub use revocation::{CrlReason, REVOCATION_BYTES_MAX, Revocation, RevocationFault, SignedRevocation};
 pub use signer::{ApplicationSigner, Identity, JPKI_NAMES, SignerKind};
 pub use warifu_client::time::{Date, DateError};
 pub use warifu_pki::folding::name_forms;

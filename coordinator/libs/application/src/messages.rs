@@ -21,7 +21,7 @@ pub struct Submission {
     /// The application file, if the signature is detached.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub application: Option<Blob>,
-    /// The applicant's address for notices, such as an e-mail address. The registrar never returns it.
+    /// The applicant's address for notices, such as an e-mail address. Only a desk can read it, once the application is done.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub contact: Option<Note>,
 }
@@ -206,6 +206,9 @@ pub enum LicenceFinding {
 pub struct HolderAnswer {
     /// Absent for a new holder, whose side draws an identifier.
     pub credential: Option<CredentialId>,
+    /// True if the request names a card that she lacks, and she has a handover. Ask her for its code.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub has_handover: bool,
 }
 
 /// The keys that applicants get.

@@ -178,6 +178,12 @@ reasons! {
     RefusedByOfficer = "refused-by-officer",
         "審査の結果、申請は却下されました。",
         "An officer refused the application.";
+    Replaced = "replaced",
+        "この申請は、後から行われたご本人の申請に置き換えられました。新しい受付番号をお使いください。",
+        "A later application of yours has replaced this one. Use the new receipt number.";
+    WithdrawnByApplicant = "withdrawn-by-applicant",
+        "この申請は取り下げられました。必要であれば、申請し直してください。",
+        "The application was withdrawn. Apply again if you need to.";
     HandoverUnknown = "handover-unknown",
         "この引き継ぎコードは登録されていません。最後に発行したコードと、資格・登録番号を確認してください。コードなしでも申請できますが、予告期間がかかります。",
         "No handover of yours has this code. Check that it is your latest code, and check the licence and number. You can also apply without a code, which takes a notice period.";

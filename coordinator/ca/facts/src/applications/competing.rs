@@ -14,6 +14,15 @@ const LOSSES: [Obstacle; 5] = [
     Obstacle::HandoverEnded,
 ];
 
+/// Returns true if a new application corrects an earlier one that no officer has decided. Only the same signature
+/// certificate can do that, so nobody displaces her application by stating her number.
+#[must_use]
+pub fn replaces(earlier: &Dossier, new: &Dossier) -> bool {
+    earlier.status.stage == Stage::Review
+        && earlier.signer.certificate == new.signer.certificate
+        && earlier.application.created_at <= new.application.created_at
+}
+
 /// Returns true if a new application is taken in although an earlier one is open. A lost card must not keep its owner
 /// from applying with another. The earlier one must have been checked and observed just now, since its problem is compared.
 #[must_use]

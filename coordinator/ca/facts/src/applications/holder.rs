@@ -6,7 +6,7 @@ use warifu_protocol::canonical::sha256;
 use warifu_protocol::handover::Handovers;
 use warifu_protocol::limits::AUTHENTICATORS_MAX;
 use warifu_protocol::wire::CredentialState;
-use warifu_protocol::{CertificateHash, UnixMillis};
+use warifu_protocol::{AuthenticatorKind, CertificateHash, UnixMillis};
 
 use super::handover;
 use super::name::is_named;
@@ -17,7 +17,7 @@ use crate::{Fact, FactsError, Sites};
 const RENEWAL_MILLIS: u64 = 90 * 24 * 60 * 60 * 1000;
 
 /// Destroyed credentials among which a predecessor is sought. Beyond them, an officer must compare the two people.
-const PREDECESSORS_MAX: u16 = 32;
+pub(super) const PREDECESSORS_MAX: u16 = 32;
 
 /// A holder who has the applicant's number.
 #[derive(Clone, Debug)]
@@ -26,7 +26,7 @@ pub struct Existing {
     pub cards: Vec<CardStatus>,
     /// The cards that were unbound from her, if the application brings a card that she lacks.
     pub former_cards: Vec<CertificateHash>,
-    /// Her handovers, if the application has one.
+    /// Her handovers, if the application has one or brings a card that she lacks.
     pub handovers: Handovers,
     /// True if her key in use is marked as leaked.
     pub has_leaked: bool,
@@ -81,15 +81,18 @@ async fn predecessor(sites: &Sites, row: &HolderRow) -> Result<Option<Fact<Holde
 /// replaced counts. The result is `None` without either.
 pub async fn has_licence(sites: &Sites, row: &Fact<HolderRow>, licence: Licence) -> Result<Option<bool>, FactsError> {
     let earlier = if row.certificate.is_none() { predecessor(sites, row).await? } else { None };
-    let row = earlier.as_ref().unwrap_or(row);
+    let certificate = installed_certificate(sites, earlier.as_ref().unwrap_or(row)).await?;
+    Ok(certificate.map(|one| one.hc_roles().unwrap_or_default().iter().any(|role| role == licence.role())))
+}
+
+/// Fetches the certificate whose hash the sites have signed.
+pub async fn installed_certificate(sites: &Sites, row: &HolderRow) -> Result<Option<Certificate>, FactsError> {
     let Some(hash) = row.certificate else { return Ok(None) };
     let mut failure = None;
     for one in sites.client().each() {
         let error = match one.credential(row.credential).await {
             Ok(view) => match view.certificate.and_then(|der| Certificate::parse(der.as_slice()).ok()) {
-                Some(certificate) if certificate.hash() == hash => {
-                    return Ok(Some(certificate.hc_roles().unwrap_or_default().iter().any(|it| it == licence.role())));
-                }
+                Some(certificate) if certificate.hash() == hash => return Ok(Some(certificate)),
                 _ => FactsError::OtherCertificate { url: one.url().to_owned(), credential: row.credential },
             },
             Err(error) => error.into(),
@@ -186,6 +189,10 @@ pub fn place(
     } else if !has_card(&row, card) && cards(&row).count() >= AUTHENTICATORS_MAX && ended.is_empty() {
         return Err(Reason::CardRefused.because("the holder has too many cards; the CA must unbind one"));
     }
+    dossier.findings.lacks_handover_code = application.binding.kind == AuthenticatorKind::MyNumberCard
+        && application.handover.is_none()
+        && application.bound_card.is_none()
+        && handover::could_hand_over(&row, &handovers, card, now);
     let (task, doubts) = placement(dossier, &row, how == Match::Licence, now);
     dossier.add_doubts((how != Match::Licence).then_some(Doubt::HolderUncertain).into_iter().chain(doubts));
     dossier.add_doubts(has_leaked.then_some(Doubt::KeyLeaked));

@@ -10,8 +10,9 @@
 //! take one by other commands. An application that was done is refused once a recovery has undone it.
 
 use warifu_application::{
-    ApplicationSigner, Dossier, Doubt, Hindrance, Hold, Issued, Leftover, LicenceAnswer, LicenceVerdict,
-    OfficerVerdict, Outlook, Reason, Refusal, RenewedKey, SignedDecision, Stage, Task, UnusedCertificate,
+    ApplicationSigner, Dossier, Doubt, EarlierRevocation, Hindrance, Hold, Issued, Leftover, LicenceAnswer,
+    LicenceVerdict, OfficerVerdict, Outlook, Reason, Refusal, RenewedKey, SignedDecision, Stage, Task,
+    UnusedCertificate,
 };
 use warifu_pages::{Explain, text};
 use warifu_pki::Certificate;
@@ -22,6 +23,7 @@ use super::holder::{Existing, has_card, place};
 use super::needs::{Changes, Need, Pause, Rules, hindrance, is_undone, need, renewed_key};
 use super::next_key::{has_lost_certified_key, is_near_end};
 use super::observed::Observed;
+use super::revoked::note_revocation;
 use crate::directory::HolderRow;
 
 /// Something that happens to an application.
@@ -37,6 +39,10 @@ pub enum Event<'a> {
     NextCsrFailed(&'a HolderRow),
     /// It has given way to a later application of its holder.
     Superseded,
+    /// Its applicant has corrected it by a later one.
+    Replaced,
+    /// Its applicant has taken it back.
+    Withdrawn,
     /// The cluster was read in its present stage.
     Observed(&'a Observed, &'a Rules),
 }
@@ -49,18 +55,22 @@ pub struct Checks {
     pub licence: LicenceAnswer,
     /// Before the acceptance: the holder who has the applicant's number, and whether the named credential exists.
     pub holder: Option<(Option<Existing>, bool)>,
+    /// It is looked up with the holder.
+    pub revocation: Option<EarlierRevocation>,
 }
 
-/// The reason why a decision is not recorded.
+/// The reason why a decision or a withdrawal is not recorded.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum Rejection {
     Closed(Stage),
+    /// Only officers can undo what an acceptance has begun.
+    Accepted,
     CheckNeeded,
     Failed(Refusal),
     Unchecked(String),
 }
 
-/// Applies an event. Only a decision can be rejected, and it then changes nothing.
+/// Applies an event. Only a decision or a withdrawal can be rejected, and it then changes nothing.
 pub fn advance(dossier: &mut Dossier, event: Event<'_>, now: UnixMillis) -> Result<(), Rejection> {
     let stage = dossier.status.stage;
     if let Event::Observed(observed, _) = &event {
@@ -78,6 +88,14 @@ pub fn advance(dossier: &mut Dossier, event: Event<'_>, now: UnixMillis) -> Resu
             dossier.status.refusal =
                 Some(Reason::CardRefused.because("it was unbound, and the holder has applied with another"));
         }
+        Event::Replaced | Event::Withdrawn if stage == Stage::Review => {
+            let reason = if matches!(event, Event::Replaced) { Reason::Replaced } else { Reason::WithdrawnByApplicant };
+            (dossier.status.stage, dossier.status.refusal) = (Stage::Refused, Some(reason.into()));
+            dossier.findings.hold = None;
+            dossier.set_problem(None);
+        }
+        Event::Withdrawn if stage != Stage::Refused => return Err(Rejection::Accepted),
+        Event::Replaced | Event::Withdrawn => {}
         Event::Certified(Ok(issued)) => {
             if stage == Stage::Refused {
                 // The CA was at work while the refusal was finished.
@@ -107,7 +125,8 @@ pub fn advance(dossier: &mut Dossier, event: Event<'_>, now: UnixMillis) -> Resu
 }
 
 /// A licence that has vanished from the register is only a doubt, because the file may be incomplete.
-fn check_before_acceptance(dossier: &mut Dossier, Checks { signer, card, licence, holder }: Checks, now: UnixMillis) {
+fn check_before_acceptance(dossier: &mut Dossier, checks: Checks, now: UnixMillis) {
+    let Checks { signer, card, licence, holder, revocation } = checks;
     let is_withdrawn = licence.verdict == LicenceVerdict::Withdrawn;
     let signer = signer.map(|signer| dossier.signer = signer);
     dossier.licence = licence;
@@ -116,6 +135,7 @@ fn check_before_acceptance(dossier: &mut Dossier, Checks { signer, card, licence
         Some((existing, is_id_used)) => place(dossier, existing, is_id_used, now).map_err(Hold::Failed),
         None => Err(Hold::Unchecked("the holder was not looked up".to_owned())),
     };
+    note_revocation(dossier, revocation);
     dossier.findings.hold = match gravest(is_withdrawn, [signer.err(), card.err(), placed.err()]) {
         Some(Hold::Failed(refusal)) => {
             (dossier.status.stage, dossier.status.refusal) = (Stage::Refused, Some(refusal));

@@ -13,17 +13,20 @@ mod next_key;
 mod observed;
 mod obstacle;
 mod orders;
+mod revoked;
 #[cfg(test)]
 mod tests;
 mod withdrawal;
 
-pub use competing::gives_way;
-pub use holder::{Existing, Match, cards, has_card, has_licence, has_number, place, placement};
+pub use competing::{gives_way, replaces};
+pub use handover::could_hand_over;
+pub use holder::{Existing, Match, cards, has_card, has_licence, has_number, installed_certificate, place, placement};
 pub use machine::{Checks, Event, Rejection, advance};
 pub use name::verified_name;
 pub use needs::{Changes, Need, Pause, Rules, need};
 pub use next_key::{is_handle_of, mark_of, new_handle};
-pub use observed::{Observed, observe, open_entries};
+pub use observed::{Observed, is_listed, observe, open_entries, read_entries};
 pub use obstacle::Obstacle;
 pub use orders::{carries_out, credentials_of, orders_for};
+pub use revoked::{earlier_revocation, note_revocation};
 pub use withdrawal::{is_cluster_clear, leftovers};

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use warifu_api::ApiClient;
-use warifu_application::{Dossier, Outlook, Stage, Task};
+use warifu_application::{Dossier, Issued, Outlook, Stage, Task};
 use warifu_pki::Certificate;
 use warifu_pki::ocsp::Authority;
 use warifu_protocol::directory::Annotation;
@@ -183,6 +183,12 @@ async fn revoked_certificates(
     Ok(queries.into_iter().zip(views).filter(|(_, view)| view.listed).map(|(query, _)| query.certificate).collect())
 }
 
+/// Returns true if a CRL of the cluster lists a certificate that was issued.
+pub async fn is_listed(sites: &Sites, cluster: &ClusterRecord, issued: &Issued) -> Result<bool, FactsError> {
+    let queries = revocation_queries(cluster, &issued.certificate, &issued.intermediates);
+    Ok(sites.revocations(&queries).await?.iter().any(|view| view.listed))
+}
+
 /// Returns one query for each key of the certificate's CA.
 fn revocation_queries(cluster: &ClusterRecord, certificate: &Blob, intermediates: &[Blob]) -> Vec<RevocationQuery> {
     let own = Certificate::parse(certificate.as_slice());
@@ -198,10 +204,19 @@ fn revocation_queries(cluster: &ClusterRecord, certificate: &Blob, intermediates
 
 /// Lists the open orders of the inbox, without verifying them.
 pub async fn open_entries(client: &ApiClient) -> Result<Vec<InboxEntry>, FactsError> {
+    read_entries(client, InboxSelection::Open, |_| true).await
+}
+
+/// Lists the wanted orders of the inbox, without verifying them.
+pub async fn read_entries(
+    client: &ApiClient,
+    select: InboxSelection,
+    is_wanted: impl Fn(&InboxEntry) -> bool,
+) -> Result<Vec<InboxEntry>, FactsError> {
     let (mut all, mut from) = (Vec::new(), 0);
     for _ in 0..INBOX_PAGES_MAX {
-        let page = client.read_inbox(&InboxQuery { select: InboxSelection::Open, from }).await?;
-        all.extend(page.entries);
+        let page = client.read_inbox(&InboxQuery { select: select.clone(), from }).await?;
+        all.extend(page.entries.into_iter().filter(&is_wanted));
         let Some(next) = page.next else { return Ok(all) };
         from = next;
     }

@@ -173,6 +173,7 @@ impl Model {
                 }),
                 is_used,
             )),
+            revocation: None,
         };
         advance(&mut self.dossier, Event::Checked(checks.into()), self.world.now).unwrap();
     }

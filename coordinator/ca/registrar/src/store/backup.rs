@@ -46,13 +46,19 @@ impl Store {
 
 fn write(store: &Path, sealer: &Sealer, out: &Path) -> Result<Backup, Box<dyn Error>> {
     let source = Connection::open_with_flags(store, OpenFlags::SQLITE_OPEN_READ_ONLY)?;
-    let has_notices = checked_version(&source, sealer)? > 1;
+    checked_version(&source, sealer)?;
     let directory = out.parent().ok_or("it is no file")?;
     let file = tempfile::NamedTempFile::new_in(directory)?;
     let mut copy = connect(file.path(), sealer)?;
     let transaction = copy.transaction()?;
-    for table in ["applications", "erasures"].into_iter().chain(has_notices.then_some("notices")) {
+    for table in ["applications", "erasures"] {
         copy_table(&source, &transaction, table)?;
+    }
+    // The store may be one that an earlier release opened last.
+    for table in ["notices", "told", "unsent", "ca_requests"] {
+        if source.table_exists(None, table)? {
+            copy_table(&source, &transaction, table)?;
+        }
     }
     transaction.commit()?;
     let (mut backup, mut next) = (Backup::default(), Some(0));

@@ -41,9 +41,27 @@ const SCHEMA_2: &str = "
     CREATE INDEX by_due ON notices (due_at);";
 
 /// A store of any version gets these tables when it is opened. `unused` has the applications with an unused certificate.
+/// `told` remembers a notice for as long as its cause lasts. `unsent` has the failures of notices. A row of `ca_requests`
+/// that is closed keeps a revocation from being sent again.
 const ADDITIONS: &str = "
     CREATE TABLE IF NOT EXISTS marks (kind INTEGER PRIMARY KEY, at INTEGER NOT NULL);
-    CREATE TABLE IF NOT EXISTS unused (position INTEGER PRIMARY KEY);";
+    CREATE TABLE IF NOT EXISTS unused (position INTEGER PRIMARY KEY);
+    CREATE TABLE IF NOT EXISTS told (id TEXT PRIMARY KEY, until INTEGER NOT NULL);
+    CREATE TABLE IF NOT EXISTS unsent (
+        position INTEGER PRIMARY KEY AUTOINCREMENT,
+        id TEXT NOT NULL UNIQUE,
+        sealed BLOB NOT NULL
+    );
+    CREATE INDEX IF NOT EXISTS untried ON notices (due_at) WHERE due_at = queued_at;
+    CREATE TABLE IF NOT EXISTS ca_requests (
+        position INTEGER PRIMARY KEY AUTOINCREMENT,
+        id TEXT NOT NULL UNIQUE,
+        credential TEXT NOT NULL,
+        closed_until INTEGER,
+        sealed BLOB NOT NULL
+    );
+    CREATE INDEX IF NOT EXISTS requests_by_state ON ca_requests (closed_until);
+    CREATE INDEX IF NOT EXISTS requests_by_credential ON ca_requests (credential);";
 
 impl Store {
     /// Opens the store in `data`. Without a store and a sealing key, it creates both.

@@ -1,6 +1,7 @@
 //! The SQLite store. Everything about a person is sealed; only hashes, stages and times are plain.
 
 mod backup;
+mod ca_requests;
 mod file;
 mod outbox;
 
@@ -11,12 +12,13 @@ use warifu_application::{
 };
 use warifu_client::files::FileLock;
 use warifu_core::directory::has_words;
-use warifu_facts::applications::{Event, advance, gives_way, is_cluster_clear};
+use warifu_facts::applications::{Event, advance, gives_way, is_cluster_clear, replaces};
 use warifu_pki::Certificate;
 use warifu_protocol::limits::DAY_MILLIS;
 use warifu_protocol::{CredentialId, Name, Sha256, UnixMillis};
 
 pub use self::backup::Backup;
+pub(crate) use self::ca_requests::request_id;
 use self::file::SCHEMA_VERSION;
 use crate::error::Failure;
 use crate::seal::Sealer;
@@ -43,7 +45,8 @@ pub(crate) enum Mark {
 const PAGE_ROWS: usize = 100;
 /// Fewer digits of an identifier would select an application by accident.
 pub(crate) const ID_DIGITS_MIN: usize = 8;
-/// Refused applications of one card, beyond which those that the register refuses are not kept.
+/// Refused applications of one card, beyond which those that the register refuses are not kept, and only an officer
+/// can end an open one. An applicant cannot fill the store that way.
 const REFUSED_MAX: i64 = 10;
 /// A year of 365.25 days and one day more, so that leap years never shorten a retention.
 const fn retention_millis(years: u16) -> u64 {
@@ -76,15 +79,21 @@ impl Store {
         let (id, credential) = (status.id.to_string(), status.credential.to_string());
         let transaction = self.database.unchecked_transaction()?;
         if status.stage == Stage::Refused {
-            let sql = "SELECT count(*) FROM applications WHERE stage = 'refused' AND card = ?1";
-            let count: i64 = self.database.query_row(sql, [&card], |row| row.get(0))?;
-            if count >= REFUSED_MAX {
+            if self.has_many_refused(&dossier)? {
                 return Ok(dossier);
             }
         } else {
-            let competing = self.competing(&dossier)?;
-            if !competing.iter().all(|earlier| gives_way(earlier, &dossier)) {
-                return Err(Reason::ApplicationOpen.into());
+            // A later error rolls these changes back.
+            for earlier in self.competing(&dossier)? {
+                let event = if replaces(&earlier, &dossier) && !self.has_many_refused(&earlier)? {
+                    Event::Replaced
+                } else if gives_way(&earlier, &dossier) {
+                    Event::Superseded
+                } else {
+                    return Err(Reason::ApplicationOpen.into());
+                };
+                let now = status.received_at;
+                self.rewrite(earlier.id(), now, |earlier| Ok(advance(earlier, event, now)?))?;
             }
             let others = self.select("credential = ?1 AND holder != ?2", params![credential, holder])?.applications;
             if others.iter().any(|other| other.status.stage != Stage::Refused) {
@@ -92,10 +101,6 @@ impl Store {
             }
             if self.select("card = ?1", [&card])?.applications.iter().any(is_open) {
                 return Err(Reason::CardInUse.into());
-            }
-            let now = status.received_at;
-            for earlier in competing {
-                self.rewrite(earlier.id(), now, |earlier| Ok(advance(earlier, Event::Superseded, now)?))?;
             }
         }
         if status.stage == Stage::Review {
@@ -123,6 +128,26 @@ impl Store {
         self.announce(None, &dossier, status.received_at)?;
         transaction.commit()?;
         Ok(dossier)
+    }
+
+    /// Ends an application that no officer has decided, for the client that handed it in.
+    pub(crate) fn withdraw(&mut self, id: Sha256, portal: &Name, now: UnixMillis) -> Result<Dossier, Failure> {
+        let dossier = self.find(&id.to_string())?;
+        if dossier.portal != *portal {
+            let detail = "another client handed this application in; withdraw it there, or ask the desk to refuse it";
+            return Err(Failure::request(403, ProblemCode::WrongRole, detail));
+        }
+        if dossier.status.stage == Stage::Review && self.has_many_refused(&dossier)? {
+            let detail = "too many applications of this card have ended; ask the desk to refuse this one";
+            return Err(Failure::request(409, ProblemCode::ApplicationClosed, detail));
+        }
+        self.update(id, now, |dossier| Ok(advance(dossier, Event::Withdrawn, now)?))
+    }
+
+    fn has_many_refused(&self, dossier: &Dossier) -> Result<bool, Failure> {
+        let [.., card] = self.tags(dossier);
+        let sql = "SELECT count(*) FROM applications WHERE +stage = 'refused' AND card = ?1";
+        Ok(self.database.query_row(sql, [card], |row| row.get::<_, i64>(0))? >= REFUSED_MAX)
     }
 
     /// Checks that no earlier application of its holder must end before this one is accepted.
@@ -214,6 +239,11 @@ impl Store {
         // The plus sign keeps SQLite from choosing the index of stages.
         let condition = "credential = ?1 AND +stage = 'done' ORDER BY position DESC";
         Ok(self.select(condition, [credential.to_string()])?.applications)
+    }
+
+    /// Returns all applications that name a credential. A damaged one is an error, because it may have a certificate.
+    pub(crate) fn of_credential(&self, credential: CredentialId) -> Result<Vec<Dossier>, Failure> {
+        self.all_intact("credential = ?1 ORDER BY position", [credential.to_string()])
     }
 
     /// Returns the application as it was handed in, without its contact.

@@ -10,7 +10,7 @@ use warifu_pki::{CertificateKey, TrustAnchor, assemble_csr, render_csr};
 use warifu_trial::pki::{TrialHpki, signing_validity};
 
 use super::fixture::{KEY, Office, pem_of};
-use crate::authority::Exchange;
+use crate::authority::{Exchange, Wanted};
 use crate::config::Config;
 
 /// An application whose CSR is written.
@@ -44,7 +44,10 @@ impl Waiting {
 
     async fn certificate(&self) -> Result<Vec<u8>, String> {
         let anchors = [TrustAnchor::from_entry(&self.ca.anchor()).unwrap()];
-        self.exchange.certificate(&self.config, &self.dossier, &anchors).await.map(|issued| issued.certificate.0)
+        self.exchange
+            .certificate(&self.config, &Wanted::by(&self.dossier), &anchors)
+            .await
+            .map(|issued| issued.certificate.0)
     }
 }
 

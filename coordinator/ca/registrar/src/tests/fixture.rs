@@ -8,7 +8,14 @@ use rcgen::{KeyPair, PublicKeyData as _, SigningKey as _};
 use warifu_application::{Applicant, Application, Dossier, Licence, Reason, SignerKind, Submission, cms};
 use warifu_client::card::{Card, CardDescription, CardError, Pin};
 use warifu_pki::Certificate;
-use warifu_protocol::{AnchorKind, AuthenticatorKind, Blob, ClusterRecord, UnixMillis};
+use warifu_protocol::credential_history::{CertificateRow, CredentialHistory, CrlListing};
+use warifu_protocol::directory::{CardStatus, HolderRow};
+use warifu_protocol::key_directory::KeysRow;
+use warifu_protocol::renewal::CredentialKeys;
+use warifu_protocol::wire::CredentialState;
+use warifu_protocol::{
+    AnchorKind, AuthenticatorKind, Blob, ClusterRecord, CredentialId, ObjectVersion, Origin, SubjectFields, UnixMillis,
+};
 use warifu_testkit::{Ca, DAY, HOUR, NOW, Officers, name, trial_key_pair};
 use warifu_trial::pki::{JPKI_SIGNATURE_POLICY, Resident, TrialJpkiSignature, Validity};
 
@@ -195,4 +202,53 @@ pub(super) fn publish(directory: &Path, revoked: &[&[u8]]) {
 
 pub(super) fn pem_of(label: &str, der: &[u8]) -> String {
     pem::encode(&pem::Pem::new(label, der))
+}
+
+/// An active holder with one My Number Card and one certificate, which both end at `end`.
+pub(super) fn history(end: UnixMillis) -> CredentialHistory {
+    let (credential, card, certificate) = (CredentialId::new([1; 16]), [2; 32].into(), [3; 32].into());
+    let subject = SubjectFields::new("JP", None, "Hanako Takahashi", "100").unwrap();
+    let installed = CertificateRow {
+        hash: certificate,
+        key: credential,
+        issuer: "CN=HPKI".to_owned(),
+        serial: "0a".to_owned(),
+        subject: subject.to_string(),
+        kanji: None,
+        roles: vec!["Dentist".to_owned()],
+        not_before: NOW.minus(DAY),
+        not_after: end,
+        listing: CrlListing::Unlisted,
+        revocation_due_since: None,
+    };
+    let holder = HolderRow {
+        credential,
+        holder: name("dentist-100"),
+        subject,
+        kanji: Some("高橋花子".to_owned()),
+        kana: None,
+        state: CredentialState::Active,
+        suspended_by_order: false,
+        version: ObjectVersion(3),
+        suite: Some("rsa-2048".to_owned()),
+        key: Some([4; 32].into()),
+        certificate: Some(certificate),
+        certificate_ends: Some(end),
+        cards: vec![card],
+        suspended_cards: Vec::new(),
+        pending_cards: Vec::new(),
+    };
+    let (kind, keys) = (AuthenticatorKind::MyNumberCard, CredentialKeys::first(credential));
+    CredentialHistory {
+        recorded_kanji: holder.kanji.clone(),
+        keys: KeysRow { holder, origin: Origin::Generated, keys, queued_bits: None, is_next_backed_up: None },
+        former_names: Vec::new(),
+        certificates: vec![installed],
+        unrecorded_certificates: Vec::new(),
+        cards: vec![CardStatus { card, kind, ends: Some(end), is_revoked: false, crl_fresh_until: None }],
+        ended_cards: Vec::new(),
+        enrolled_at: Some(NOW.minus(DAY)),
+        ended_at: None,
+        destroy_at: None,
+    }
 }

@@ -3,8 +3,10 @@
 #![expect(clippy::unwrap_used, reason = "a test fails by panicking")]
 
 mod authority;
+mod ca_requests;
 mod checks;
 mod fixture;
+mod holder_news;
 mod licences;
 mod notices;
 mod ocsp;

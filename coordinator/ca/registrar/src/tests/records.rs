@@ -6,13 +6,21 @@ use warifu_application::{
 };
 use warifu_client::keys::{Kdf, OfficerKeyFile, Passphrase};
 use warifu_facts::applications::{Event, Observed, Rules, advance};
-use warifu_protocol::{Blob, ClusterId, OfficerRole};
+use warifu_protocol::{Blob, ClusterId, OfficerRole, Sha256};
 use warifu_testkit::{DAY, NOW, name};
 
 use super::fixture::{ADDRESS, JPKI, Office, certified, resident, signed_by};
 use crate::error::{Failure, StartError};
 use crate::service::accepted_before;
 use crate::store::Store;
+
+fn set_stage(store: &mut Store, id: Sha256, stage: Stage) {
+    let set = |dossier: &mut Dossier| {
+        dossier.status.stage = stage;
+        Ok(())
+    };
+    store.update(id, NOW, set).unwrap();
+}
 
 fn contains(haystack: &[u8], needle: &[u8]) -> bool {
     haystack.windows(needle.len()).any(|window| window == needle)
@@ -30,7 +38,8 @@ async fn resubmission_is_idempotent_but_replay_is_refused() {
     let stranger = signed_by(&certified(&JPKI, &resident(), NOW.plus(DAY)), &first.to_bytes());
     let mut same_id = office.dossier(&office.application(400)).await;
     same_id.status.credential = stored.status.credential;
-    let second = office.dossier(&office.application(100)).await;
+    let by_stranger = signed_by(&certified(&JPKI, &resident(), NOW.plus(DAY)), &office.application(100).to_bytes());
+    let second = office.examine_at(&by_stranger, NOW).await.unwrap();
     let table = [
         (office.examine_at(&stranger, NOW).await.unwrap(), Reason::Replay),
         (office.dossier(&Application { created_at: NOW.plus(1), ..first.clone() }).await, Reason::Replay),
@@ -50,6 +59,44 @@ async fn resubmission_is_idempotent_but_replay_is_refused() {
     };
     store.update(stored.id(), NOW, refuse).unwrap();
     assert_eq!(store.insert(second.clone(), &original), Ok(second), "a refusal frees the holder");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn her_later_application_replaces_only_an_undecided_one() {
+    let office = Office::new();
+    let (mut store, card) = (office.open().unwrap(), office.application(100).card_certificate);
+    let insert = async |store: &mut Store, created_at| {
+        let application = Application { created_at, ..office.application_with(100, card.clone()) };
+        store.insert(office.dossier(&application).await, &office.signed(&application)).map(|stored| stored.id())
+    };
+    let first = insert(&mut store, NOW).await.unwrap();
+    assert_eq!(insert(&mut store, NOW.minus(1)).await, Err(Reason::ApplicationOpen.into()), "it was signed earlier");
+    let second = insert(&mut store, NOW).await.unwrap();
+    assert_eq!(store.find(&first.to_string()).unwrap().failed_check(), Some(Reason::Replaced));
+    set_stage(&mut store, second, Stage::Key);
+    assert_eq!(insert(&mut store, NOW).await, Err(Reason::ApplicationOpen.into()));
+    set_stage(&mut store, second, Stage::Review);
+    let mut last = second;
+    for _ in 1..10 {
+        last = insert(&mut store, NOW).await.unwrap();
+    }
+    assert_eq!(insert(&mut store, NOW).await, Err(Reason::ApplicationOpen.into()), "ten have ended");
+    assert!(matches!(store.withdraw(last, &name("portal"), NOW), Err(Failure::Request { status: 409, .. })));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn only_her_portal_withdraws_and_only_before_the_acceptance() {
+    let office = Office::new();
+    let mut store = office.open().unwrap();
+    let id = office.insert(&mut store, &office.application(100)).await.id();
+    assert!(matches!(store.withdraw(id, &name("other"), NOW), Err(Failure::Request { status: 403, .. })));
+    for _ in 0..2 {
+        let withdrawn = store.withdraw(id, &name("portal"), NOW).unwrap();
+        assert_eq!(withdrawn.failed_check(), Some(Reason::WithdrawnByApplicant));
+    }
+    let id = office.insert(&mut store, &office.application(100)).await.id();
+    set_stage(&mut store, id, Stage::Key);
+    assert!(matches!(store.withdraw(id, &name("portal"), NOW), Err(Failure::Request { status: 409, .. })));
 }
 
 #[tokio::test(flavor = "multi_thread")]

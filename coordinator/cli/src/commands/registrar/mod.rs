@@ -1,6 +1,7 @@
 //! `warifu registrar`: the registrar as a process, and its clients.
 
 mod approval_batch;
+mod ca;
 mod decide;
 #[cfg(feature = "embedded")]
 mod serve;
@@ -64,6 +65,14 @@ pub(crate) enum RegistrarCommand {
     },
     /// Show the state of an application, as a portal sees it
     Status {
+        /// Full identifier of the application
+        #[arg(value_parser = full_identifier)]
+        id: Sha256,
+        #[command(flatten)]
+        at: Place,
+    },
+    /// Withdraw an application that no officer has accepted, as the portal that handed it in
+    Withdraw {
         /// Full identifier of the application
         #[arg(value_parser = full_identifier)]
         id: Sha256,
@@ -164,6 +173,20 @@ pub(crate) enum RegistrarCommand {
         #[command(flatten)]
         at: Place,
     },
+    /// List the open requests to the CA for next keys and revocations
+    Requests {
+        #[command(flatten)]
+        at: Place,
+    },
+    /// Install the certificates that the registrar has got for next keys without an application
+    #[command(after_help = "Example:\n  warifu registrar install --approve-with op-1.key")]
+    Install(Box<ca::InstallArgs>),
+    /// Check, as the CA, that two officers and the sites have signed for a revocation
+    #[command(
+        after_help = "It needs no network. Revoke only if it exits with 0, and only the serial number that it prints.\n\n\
+        Example:\n  warifu registrar check-revocation order.json --issuer ca.crt --genesis genesis.toml --roster roster.json"
+    )]
+    CheckRevocation(ca::CheckArgs),
     /// List the records of erased applications
     Erasures {
         #[command(flatten)]
@@ -204,6 +227,10 @@ pub(crate) async fn run(command: RegistrarCommand, console: Console) -> Result<(
             print_status(console, &at.client()?.submit(&submission).await?);
         }
         RegistrarCommand::Status { id, at } => print_status(console, &at.client()?.status(id).await?),
+        RegistrarCommand::Withdraw { id, at } => print_status(console, &at.client()?.withdraw(id).await?),
+        RegistrarCommand::Requests { at } => ca::list(&at.client()?, console).await?,
+        RegistrarCommand::Install(args) => ca::install(&args, console).await?,
+        RegistrarCommand::CheckRevocation(args) => ca::check(&args, console)?,
         RegistrarCommand::List { words, all, at } => {
             let found =
                 at.client()?.search_all(if all { &[] } else { &Stage::OPEN }, &words.join(" "), 0, usize::MAX).await?;

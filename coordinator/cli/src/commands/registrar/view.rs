@@ -49,7 +49,10 @@ pub(crate) fn list(dossiers: &[Dossier]) -> String {
         let remark = match (&dossier.status.refusal, dossier.status.stage) {
             (Some(refusal), _) => refusal.reason.code().to_owned(),
             (None, Stage::Review) if dossier.has_passed() => "passed every check".to_owned(),
-            (None, Stage::Review) if dossier.problem.is_none() => format!("CHECK: {}", doubts.join("; ")),
+            (None, Stage::Review) if dossier.problem.is_none() => {
+                let revocation = dossier.findings.revocation.map(|one| format!("; {}", one.text().en));
+                format!("CHECK: {}{}", doubts.join("; "), revocation.unwrap_or_default())
+            }
             (None, _) => dossier
                 .problem
                 .clone()

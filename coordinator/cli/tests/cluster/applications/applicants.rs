@@ -10,7 +10,7 @@ use warifu_pki::CertificateSerial;
 use warifu_protocol::{AuthenticatorKind, CredentialId};
 use warifu_testkit::trial_key_pair;
 use warifu_trial::cluster::LocalCluster;
-use warifu_trial::pki::{Resident, TrialJpkiSignature, signing_validity};
+use warifu_trial::pki::{Resident, TrialJpkiSignature, Validity, signing_validity};
 
 use super::{ADDRESS, NAME, born};
 
@@ -21,8 +21,12 @@ pub(crate) struct SharedCard(Vec<u8>);
 
 impl SharedCard {
     pub(crate) fn new(cluster: &LocalCluster, serial: usize) -> anyhow::Result<Self> {
+        Self::valid(cluster, serial, signing_validity(now()))
+    }
+
+    pub(crate) fn valid(cluster: &LocalCluster, serial: usize, validity: Validity) -> anyhow::Result<Self> {
         let (spki, serial) = (KEY.subject_public_key_info(), CertificateSerial::new(serial.to_string().as_bytes())?);
-        Ok(Self(cluster.jpki.issue_card_certificate(&spki, &serial, signing_validity(now()))?))
+        Ok(Self(cluster.jpki.issue_card_certificate(&spki, &serial, validity)?))
     }
 }
 

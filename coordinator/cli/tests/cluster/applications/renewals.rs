@@ -30,7 +30,7 @@ impl Office {
     }
 
     /// Turns notices on, and takes dentist 1 with the card `old` through her first application.
-    async fn first_holder(&mut self) -> anyhow::Result<Holder> {
+    pub(super) async fn first_holder(&mut self) -> anyhow::Result<Holder> {
         self.turn_notices_on().await?;
         let holder = self.applicant("old", 1, "--contact own@example.jp")?.holder;
         self.signs(SECURITY_OFFICERS[0], "accept --all")?;
@@ -44,7 +44,7 @@ impl Office {
     }
 
     /// A start makes the registrar look at the cluster at once.
-    async fn tells(&mut self, event: &str, to: &str) -> anyhow::Result<()> {
+    pub(super) async fn tells(&mut self, event: &str, to: &str) -> anyhow::Result<()> {
         self.crash().await?;
         let told = format!(r#""{event}","to":"{to}","contact":"own@"#);
         let file = self.files.directory.join("notices");
@@ -58,7 +58,7 @@ impl Office {
     }
 
     /// Configures a gateway, and a machine of it that takes applications.
-    fn hospital(&self) -> anyhow::Result<Hospital> {
+    pub(super) fn hospital(&self) -> anyhow::Result<Hospital> {
         let hospital = Hospital::of(&self.run)?;
         let portal = &self.run.cluster.identity(LocalCluster::CLIENT_CLINIC).files;
         let (url, ca) = (&self.files.url, &self.files.ca_file);
@@ -77,7 +77,7 @@ fn type_at_prompt(command: &Command, secret: &str) -> anyhow::Result<String> {
     Ok(ended.out + &ended.err)
 }
 
-fn send_form(machine: SocketAddr, pin: &str, code: &str) -> anyhow::Result<String> {
+pub(super) fn send_form(machine: SocketAddr, pin: &str, code: &str) -> anyhow::Result<String> {
     let form = form_token(machine)?;
     let fields = format!("form={form}&name={NAME}&latin_name=Hanako&licence=dentist&number=1&registered=H22.4.20");
     http(machine, "POST /apply", &format!("{fields}&pin={pin}&password=SIGN1234&code={code}"))

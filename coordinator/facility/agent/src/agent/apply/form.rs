@@ -63,6 +63,14 @@ pub(super) fn refused(text: Text) -> ErrorBody {
     ErrorBody::new(Code::Refused).with_text(text)
 }
 
+/// Returns the request for the code of a handover that she has made.
+pub(super) fn code_missing() -> ErrorBody {
+    refused(text!(
+        "引き継ぎコードを作成済みです。コードを入力すると、予告期間なしで新しいカードを使えます。",
+        "You have made a handover code. Enter it, and your new card needs no notice period."
+    ))
+}
+
 /// The button that was pressed.
 #[derive(Clone, Copy, Default, PartialEq, Eq, Deserialize)]
 #[serde(rename_all = "lowercase")]
@@ -91,6 +99,8 @@ pub(super) struct Fields {
     registered: String,
     born: String,
     pub(super) code: Zeroizing<String>,
+    /// Present if she applies without the code of her handover.
+    pub(super) without_code: Option<String>,
     pub(super) pin: Zeroizing<String>,
     pub(super) password: Zeroizing<String>,
 }
@@ -208,6 +218,7 @@ pub(super) fn review_page(
     fields: &Fields,
     failure: Option<&ErrorBody>,
 ) -> Markup {
+    let has_handover = fields.without_code.is_some() || failure == Some(&code_missing());
     let failure = failure.map(|failure| localized(language, failure));
     let prompt = PinPrompt::of(token, card, language, failure.as_deref(), true);
     let password_state = block_in_place(|| card.signature_pin_state()).unwrap_or(PinState::Unknown);
@@ -235,6 +246,12 @@ pub(super) fn review_page(
                     p { strong { (language.pick("引き継ぎコードも、もう一度入力してください。", "Enter your handover code again, too.")) } }
                 }
                 label { (Label::Code.caption(&code_help, language)) input name="code" maxlength="100" autocomplete="off" spellcheck="false"; }
+                @if has_handover {
+                    label {
+                        input type="checkbox" name="without_code" checked[fields.without_code.is_some()];
+                        (language.pick("コードなしで申請する（予告期間がかかります）", "Apply without the code, which takes a notice period"))
+                    }
+                }
                 (secret(Label::Pin, text!("マイナンバーカードでは数字4桁", "4 digits on a My Number Card"), "pin", prompt.pin_state))
                 (secret(Label::Password, text!("マイナンバーカードでは英大文字と数字の6～16文字", "6 to 16 capital letters and digits on a My Number Card"), "password", password_state))
                 p.quiet { (PageText::TakeCard.localize(language)) }

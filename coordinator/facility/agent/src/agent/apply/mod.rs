@@ -10,7 +10,7 @@ use std::time::Duration;
 use axum::Router;
 use axum::extract::{Form, Path, State};
 use axum::response::{IntoResponse as _, Redirect, Response};
-use axum::routing::get;
+use axum::routing::{get, post};
 use http::{HeaderMap, StatusCode};
 use maud::{Markup, html};
 use tokio::task::block_in_place;
@@ -24,9 +24,9 @@ use warifu_client::error::chain;
 use warifu_client::handover::HandoverCode;
 use warifu_pages::{Explain as _, Language, Localize as _, Text, negotiate_language, text};
 use warifu_protocol::canonical::sha256;
-use warifu_protocol::{Blob, ClusterId, Sha256};
+use warifu_protocol::{AuthenticatorKind, Blob, CertificateHash, ClusterId, Sha256};
 
-use self::form::{Fields, Label, Stated, Step, facts_page, refused, review_page};
+use self::form::{Fields, Label, Stated, Step, code_missing, facts_page, refused, review_page};
 use crate::agent::app::App;
 use crate::agent::pages::{Wanted, home_link, notice};
 use crate::agent::pin_forms::{PinForms, Readers, Repeat};
@@ -87,6 +87,7 @@ impl Portal {
         Router::new()
             .route("/apply", get(ask).post(send))
             .route("/apply/{id}", get(show_status))
+            .route("/apply/{id}/withdraw", post(withdraw))
             .with_state(Arc::new(self))
     }
 
@@ -165,6 +166,14 @@ async fn apply(
     if code.is_some() && credential.is_none() {
         return Err(of_registrar(&Refusal::from(Reason::HandoverUnknown).into()));
     }
+    if code.is_none() && credential.is_some() && fields.without_code.is_none() {
+        let (kind, shown) = read_card(&choice).map(|(card, shown)| (choice.kind(card.as_ref()), shown))?;
+        let card = CertificateHash::new(sha256(shown.card_certificate.as_slice()));
+        let has_handover = registrar.has_handover(applicant.licence, &applicant.registration_number, card);
+        if kind == AuthenticatorKind::MyNumberCard && has_handover.await.map_err(|error| of_registrar(&error))? {
+            return Err(code_missing());
+        }
+    }
     let (mut card, shown) = read_card(&choice)?;
     check_same_card(fields.card, &shown.card_certificate)?;
     let application = block_in_place(|| {
@@ -196,6 +205,19 @@ async fn show_status(State(portal): State<Arc<Portal>>, Path(id): Path<Sha256>, 
     status_page(language, id, ask.await.ok().as_ref())
 }
 
+/// Withdraws an application. Only her page has its whole identifier.
+async fn withdraw(State(portal): State<Arc<Portal>>, Path(id): Path<Sha256>, Wanted(language): Wanted) -> Response {
+    let ask = async { registrar(&portal)?.withdraw(id).await.map_err(|error| of_registrar(&error)) };
+    if ask.await.is_ok() {
+        return Redirect::to(&format!("/apply/{id}?lang={}", language.code())).into_response();
+    }
+    let text = language.pick(
+        "取り下げを確認できませんでした。すでに受理されている場合は、登録局にご連絡ください。",
+        "The withdrawal is not confirmed. If the application is accepted already, contact the registration authority.",
+    );
+    (StatusCode::CONFLICT, notice(language, text)).into_response()
+}
+
 /// Without the registrar's answer, the page still gives the receipt number, and asks again.
 fn status_page(language: Language, id: Sha256, status: Option<&ApplicationStatus>) -> Markup {
     let content = html! {
@@ -211,6 +233,18 @@ fn status_page(language: Language, id: Sha256, status: Option<&ApplicationStatus
             (language.pick("この番号を控えて、お問い合わせの際にお伝えください。", "Write this number down, and give it when you call the desk."))
         }
         p { (PageText::TakeCard.localize(language)) }
+        @if status.is_some_and(|status| status.stage == Stage::Review) {
+            details {
+                summary { (language.pick("申請の訂正と取り下げ", "Correct or withdraw this application")) }
+                p { (language.pick(
+                    "訂正するには、同じカードで申請し直してください。資格や登録番号を訂正する場合は、先に取り下げます。",
+                    "To correct it, apply again with the same card. To correct the licence or its number, withdraw it first.",
+                )) }
+                form method="post" action={ "/apply/" (id) "/withdraw?lang=" (language.code()) } {
+                    button.plain { (language.pick("申請を取り下げる", "Withdraw the application")) }
+                }
+            }
+        }
         details { summary { (PageText::ForSupport.localize(language)) } code { (id) } }
         (home_link(language))
     };
