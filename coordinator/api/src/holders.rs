@@ -28,7 +28,7 @@ pub struct HolderCredential {
     /// Its state; documents are signed while it is `active`.
     #[schema(value_type = CredentialState)]
     pub state: Open<CredentialState>,
-    /// The last second in which its certificate is valid; absent while it has none.
+    /// The last second in which its certificate and those of its CAs are all valid; absent while it has none.
     pub certificate_ends: Option<UnixMillis>,
     /// The common name in its certificate; absent while it has none.
     #[serde(default, skip_serializing_if = "Option::is_none")]

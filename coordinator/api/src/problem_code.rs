@@ -117,6 +117,8 @@ codes! {
         NextKeyNotGenerated = "next-key-not-generated",
         NextKeyNotBackedUp = "next-key-not-backed-up",
         KeyLeaked = "key-leaked",
+        LicenceTaken = "licence-taken",
+        LicencesUnread = "licences-unread",
         KeyRuleForbids = "key-rule-forbids",
         RevocationIncomplete = "revocation-incomplete",
         OrderLost = "order-lost",

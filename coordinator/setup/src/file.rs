@@ -11,7 +11,9 @@ use warifu_client::files;
 use warifu_coordinator::config::ClientRole;
 use warifu_desk::genesis::AnchorArgument;
 use warifu_protocol::card_status::StatusSource;
-use warifu_protocol::{AnchorEntry, AnchorKind, GenesisDocument, KeyRules, Name, NodeId, OfficerRole, Policy, RsaBits};
+use warifu_protocol::{
+    AnchorEntry, AnchorKind, GenesisDocument, KeyApprovers, KeyRules, Name, NodeId, OfficerRole, Policy, RsaBits,
+};
 
 use crate::address::Address;
 use crate::error::SetupError;
@@ -40,6 +42,7 @@ pub(crate) struct GivenRules {
     dealers: Option<bool>,
     ed25519: Option<bool>,
     rsa_bits: Option<RsaBits>,
+    approvers: Option<KeyApprovers>,
 }
 
 /// A set-up file. [`crate::run()`] checks it against the rules of a genesis, or against the genesis that exists.
@@ -198,17 +201,19 @@ impl Setup {
 
     /// Returns the key rules of a new cluster. A trial has the smaller keys, which are five times as quick.
     pub(crate) fn key_rules(&self) -> KeyRules {
-        self.key_rules_or(if self.is_trial { RsaBits::Rsa2048 } else { RsaBits::AT_FOUNDING })
+        let rsa_bits = if self.is_trial { RsaBits::Rsa2048 } else { RsaBits::AT_FOUNDING };
+        self.key_rules_or(rsa_bits, KeyApprovers::AT_FOUNDING)
     }
 
-    /// Returns the key rules, with this size if the file names none.
-    pub(crate) fn key_rules_or(&self, rsa_bits: RsaBits) -> KeyRules {
+    /// Returns the key rules, with this size and these approvers if the file names none.
+    pub(crate) fn key_rules_or(&self, rsa_bits: RsaBits, approvers: KeyApprovers) -> KeyRules {
         let (given, usual) = (self.key_rules.unwrap_or_default(), KeyRules::default());
         KeyRules {
             imports: given.imports.unwrap_or(usual.imports),
             dealers: given.dealers.unwrap_or(usual.dealers),
             ed25519: given.ed25519.unwrap_or(usual.ed25519),
             rsa_bits: given.rsa_bits.unwrap_or(rsa_bits),
+            approvers: given.approvers.unwrap_or(approvers),
         }
     }
 

@@ -90,9 +90,10 @@ fn difference(found: &GenesisBody, setup: &Setup, entries: &Entries) -> Option<&
         ("strict", found.is_strict() || setup.strict.is_none()),
         (
             "key_rules",
-            found
-                .key_rules
-                .map_or_else(|| setup.key_rules.is_none(), |rules| rules == setup.key_rules_or(rules.rsa_bits)),
+            found.key_rules.map_or_else(
+                || setup.key_rules.is_none(),
+                |rules| rules == setup.key_rules_or(rules.rsa_bits, rules.approvers),
+            ),
         ),
         ("name", found.name == setup.name),
         ("sites", agree(&found.nodes, &planned.nodes, &entries.nodes, |node| (node.id, node.address.clone()))),

@@ -44,7 +44,10 @@ pub use csr::{CsrError, CsrParts, assemble_csr, render_csr, verify_csr};
 pub use extensions::{ExtensionError, KeyUsage};
 pub use hc_role::{HcRoleError, HcRoles, encode_hc_roles, parse_hc_roles};
 pub use name::{DistinguishedName, SubjectMismatch};
-pub use path::{AnchorError, PathError, TrustAnchor, VerifiedPath, named_issuers, verify_authority, verify_path};
+pub use path::{
+    AnchorError, PathError, TrustAnchor, VerifiedPath, named_issuers, signing_authority_ends, verify_authority,
+    verify_path,
+};
 pub use profile::Profile;
 pub use serial::{CertificateSerial, SerialError, serial_digest};
 pub use signing_certificate::{CheckedSigningCertificate, SigningCertificateError, check_signing_certificate};

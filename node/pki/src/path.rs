@@ -1,5 +1,7 @@
 //! Certification paths from a card or signing certificate to a pinned anchor.
 
+use std::collections::BTreeMap;
+
 use const_oid::ObjectIdentifier;
 use const_oid::db::{rfc5280, rfc5912};
 use warifu_protocol::{AnchorEntry, AnchorKind, CertificateHash, SpkiHash, UnixMillis, limits};
@@ -276,6 +278,25 @@ pub fn named_issuers<'a>(
         .filter(|authority| names_issuer(certificate, authority))
         .map(Certificate::spki_hash)
         .collect()
+}
+
+/// Returns, for each key of a signing CA, the last second in which it has a valid path to an anchor. The intermediates must
+/// have been verified before.
+#[must_use]
+pub fn signing_authority_ends(
+    anchors: &[TrustAnchor],
+    intermediates: &[Certificate],
+) -> BTreeMap<SpkiHash, UnixMillis> {
+    let mut ends = BTreeMap::<SpkiHash, UnixMillis>::new();
+    for TrustAnchor { certificate: pinned, .. } in
+        anchors.iter().filter(|anchor| anchor.kind == AnchorKind::HpkiSigning)
+    {
+        for authority in intermediates.iter().filter(|below| names_issuer(below, pinned)).chain([pinned]) {
+            let end = ends.entry(authority.spki_hash()).or_default();
+            *end = authority.not_after().min(pinned.not_after()).max(*end);
+        }
+    }
+    ends
 }
 
 /// The key usage that end entities of this kind have, and no other.

@@ -1,19 +1,18 @@
 //! The current cluster record: the genesis, changed only by orders. Nodes keep it in their state; anyone who has the
 //! genesis and the orders can derive the same record offline.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
 use serde::{Deserialize, Serialize};
 
 use crate::card_status::StatusSource;
 use crate::chain::check_converted_chain;
 use crate::genesis::{Agreement, GenesisError};
-use crate::limits::APPROVALS_MAX;
 use crate::wire::ObjectRef;
 use crate::{
     AnchorEntry, ClusterId, CommandClass, Consent, CoordinatorEntry, Genesis, Name, NodeEntry, NodeId, NodeSigned,
-    ObjectVersion, OfficerEntry, OfficerRole, Order, OrderBody, OrderCommand, OrderId, Policy, PublicKey, Refusal,
-    RosterChain, SpkiHash, Strictness, Threshold,
+    ObjectVersion, OfficerEntry, Order, OrderBody, OrderCommand, OrderId, Policy, PublicKey, Refusal, RosterChain,
+    SpkiHash, Strictness, Threshold,
 };
 
 /// Nodes, coordinators, officers, policy and pinned CAs, each part with its version; the genesis is version 1 of each.
@@ -139,52 +138,6 @@ impl ClusterRecord {
             ObjectRef::Anchors => Some(self.anchors_version),
             ObjectRef::Credential(_) | ObjectRef::Facility(_) | ObjectRef::Terminal(_) => None,
         }
-    }
-
-    /// Counts the officers of the needed role whose signatures verify; any approval that is wrong in any way refuses
-    /// the order.
-    ///
-    /// # Errors
-    /// The first approval that is wrong, or [`Refusal::ApprovalsMissing`].
-    pub fn check_approvals(&self, order: &Order, class: CommandClass) -> Result<(), Refusal> {
-        if order.approvals.len() > APPROVALS_MAX {
-            return Err(Refusal::TooLarge { what: "approvals".to_owned(), limit: APPROVALS_MAX as u64 });
-        }
-        let rules = match (&order.body.command, order.approvals.as_slice()) {
-            // The registry checks that this officer is the dealer whom the officers of the class have named.
-            (OrderCommand::DealNewKeys { .. }, [_]) => Vec::new(),
-            _ => self.policy.rules_for(class),
-        };
-        let message = order.body.message();
-        let mut approved = BTreeSet::new();
-        let mut by_role: BTreeMap<OfficerRole, u8> = BTreeMap::new();
-        for approval in &order.approvals {
-            let officer = self
-                .officer(&approval.officer)
-                .ok_or_else(|| Refusal::OfficerUnknown { officer: approval.officer.clone() })?;
-            let role = self.counted_role(officer.role, class);
-            if let Some(first) = rules.first()
-                && rules.iter().all(|rule| rule.role != role)
-            {
-                return Err(Refusal::OfficerRole { officer: approval.officer.clone(), needs: first.role });
-            }
-            // One officer could otherwise supply all approvals of her role.
-            if !approved.insert(&approval.officer) {
-                return Err(Refusal::ApprovalDuplicate { officer: approval.officer.clone() });
-            }
-            if officer.key.verify(&message, approval.signature.as_slice()).is_err() {
-                return Err(Refusal::SignatureInvalid { signer: format!("officer {}", approval.officer) });
-            }
-            // At most APPROVALS_MAX are counted.
-            *by_role.entry(role).or_default() += 1;
-        }
-        for rule in rules {
-            let present = by_role.get(&rule.role).copied().unwrap_or_default();
-            if present < rule.count {
-                return Err(Refusal::ApprovalsMissing { role: rule.role, needed: rule.count, present });
-            }
-        }
-        Ok(())
     }
 
     /// Checks that t sites of the present roster consent where the class asks for that; any consent that is wrong

@@ -173,7 +173,7 @@ pub struct HolderRow {
     pub key: Option<Sha256>,
     /// SHA-256 of the installed certificate.
     pub certificate: Option<CertificateHash>,
-    /// The last second in which that certificate is valid.
+    /// The last second in which that certificate and those of its CAs are all valid.
     pub certificate_ends: Option<UnixMillis>,
     /// The bound cards that are not suspended.
     pub cards: Vec<CertificateHash>,

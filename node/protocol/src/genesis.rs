@@ -107,8 +107,10 @@ pub enum GenesisError {
     },
     #[error("a genesis has `key_rules` unless its format is 1; draft the genesis again")]
     PartlyStrict,
-    #[error("only a genesis of format {FORMAT} can have `key_rules.rsa_bits`; draft the genesis again")]
-    SizeInOldFormat,
+    #[error(
+        "only a genesis of format {FORMAT} can have `key_rules.rsa_bits` or `key_rules.approvers`; draft the genesis again"
+    )]
+    RulesInOldFormat,
     #[error("only a genesis of format {FORMAT} can have `status_sources`; draft the genesis again")]
     SourcesInOldFormat,
     #[error("only a strict cluster can pin the CAs of applicants; leave them out, or make the cluster strict")]
@@ -198,8 +200,8 @@ impl GenesisBody {
         if self.is_strict() == (self.format == FORMAT_LEGACY) {
             return Err(GenesisError::PartlyStrict);
         }
-        if self.format < FORMAT && self.key_rules.is_some_and(|rules| !rules.rsa_bits.is_omitted()) {
-            return Err(GenesisError::SizeInOldFormat);
+        if self.format < FORMAT && self.key_rules.is_some_and(|rules| rules.since() > 5) {
+            return Err(GenesisError::RulesInOldFormat);
         }
         if self.format < FORMAT && !self.status_sources.is_empty() {
             return Err(GenesisError::SourcesInOldFormat);

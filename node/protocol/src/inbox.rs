@@ -15,9 +15,8 @@ use crate::canonical::{
     TAG_INBOX_BATCH, TAG_INBOX_DECLINING, TAG_INBOX_OBJECTION, TAG_INBOX_POSTING, json_message, sha256,
 };
 use crate::{
-    Approval, ApprovalRule, Blob, ClusterId, ClusterRecord, CommandClass, Consent, CredentialId, Name, NodeId,
-    NodeSigned, NodeStatement, Note, ObjectVersion, OfficerEntry, OfficerRole, Order, OrderCommand, OrderId, Reference,
-    Refusal, Sha256, UnixMillis,
+    Approval, Blob, ClusterId, ClusterRecord, Consent, CredentialId, Name, NodeId, NodeSigned, NodeStatement, Note,
+    ObjectVersion, OfficerEntry, OfficerRole, Order, OrderCommand, OrderId, Reference, Refusal, Sha256, UnixMillis,
 };
 
 /// A change to the inbox. Each list has 1 to [`crate::limits::INBOX_COMMAND_ORDERS_MAX`] orders.
@@ -299,12 +298,6 @@ impl ClusterRecord {
         Ok(officer)
     }
 
-    /// Returns true if approvals by this role count for the class.
-    #[must_use]
-    pub fn role_approves(&self, role: OfficerRole, class: CommandClass) -> bool {
-        self.policy.rules_for(class).iter().any(|rule| rule.role == self.counted_role(role, class))
-    }
-
     /// Removes the approvals and consents that would make the nodes refuse the order, such as those of an officer who
     /// has left the roster.
     pub fn retain_valid(&self, order: &mut Order) {
@@ -313,26 +306,12 @@ impl ClusterRecord {
         let mut officers = BTreeSet::new();
         order.approvals.retain(|approval| {
             self.officer(&approval.officer).is_some_and(|officer| {
-                self.role_approves(officer.role, class)
+                self.takes_approval_by(officer.role, class)
                     && officer.key.verify(&message, approval.signature.as_slice()).is_ok()
                     && officers.insert(&officer.id)
             })
         });
         order.consents = if class.needs_consent() { self.valid_consents(digest, &order.consents) } else { Vec::new() };
-    }
-
-    /// Returns the approvals that an order still needs. Its signatures are not verified.
-    #[must_use]
-    pub fn approvals_missing(&self, order: &Order) -> Vec<ApprovalRule> {
-        let class = order.body.command.class();
-        let mut rules = self.policy.rules_for(class);
-        for officer in order.approvals.iter().filter_map(|approval| self.officer(&approval.officer)) {
-            for rule in rules.iter_mut().filter(|rule| rule.role == self.counted_role(officer.role, class)) {
-                rule.count = rule.count.saturating_sub(1);
-            }
-        }
-        rules.retain(|rule| rule.count > 0);
-        rules
     }
 
     /// Returns the number of consents that an order still needs. Its signatures are not verified.

@@ -23,6 +23,42 @@ pub struct KeyRules {
     #[serde(skip_serializing_if = "RsaBits::is_omitted")]
     #[cfg_attr(feature = "schema", schema(value_type = u16))]
     pub rsa_bits: RsaBits,
+    /// The officers who approve the keys that the sites generate. It is left out if it is `security-officers`.
+    #[serde(skip_serializing_if = "KeyApprovers::is_omitted")]
+    pub approvers: KeyApprovers,
+}
+
+/// The officers who approve a first or next key that the sites generate.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
+#[serde(rename_all = "kebab-case")]
+pub enum KeyApprovers {
+    /// Those who approve an import.
+    SecurityOfficers,
+    /// Two operators, or those who approve an import. The latter must then approve each certificate whose licence another
+    /// credential has or had.
+    Operators,
+}
+
+impl KeyApprovers {
+    pub const ALL: [Self; 2] = [Self::SecurityOfficers, Self::Operators];
+    /// The approvers in a new cluster. Nobody can see such a key, so it is routine work.
+    pub const AT_FOUNDING: Self = Self::Operators;
+
+    /// As [`RsaBits::is_omitted`].
+    #[must_use]
+    pub const fn is_omitted(&self) -> bool {
+        matches!(self, Self::SecurityOfficers)
+    }
+}
+
+impl fmt::Display for KeyApprovers {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(match self {
+            Self::SecurityOfficers => "security-officers",
+            Self::Operators => "operators",
+        })
+    }
 }
 
 /// A size of RSA keys that the sites can generate.
@@ -68,16 +104,19 @@ impl fmt::Display for RsaBits {
     }
 }
 
-/// The binary form has three bytes, as in stored logs. The size is a second flag in the byte of `ed25519`.
+/// The binary form has three bytes, as in stored logs. The size and the approvers are flags in the byte of `ed25519`.
 const ED25519_FLAG: u8 = 1;
 const RSA_3072_FLAG: u8 = 2;
+const OPERATORS_FLAG: u8 = 4;
 
 impl Serialize for KeyRules {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
         if serializer.is_human_readable() {
             return Self::serialize(self, serializer);
         }
-        let flags = u8::from(self.ed25519) * ED25519_FLAG + u8::from(self.rsa_bits == RsaBits::Rsa3072) * RSA_3072_FLAG;
+        let flags = u8::from(self.ed25519) * ED25519_FLAG
+            + u8::from(self.rsa_bits == RsaBits::Rsa3072) * RSA_3072_FLAG
+            + u8::from(self.approvers == KeyApprovers::Operators) * OPERATORS_FLAG;
         (self.imports, self.dealers, flags).serialize(serializer)
     }
 }
@@ -88,11 +127,13 @@ impl<'de> Deserialize<'de> for KeyRules {
             return Self::deserialize(deserializer);
         }
         let (imports, dealers, flags) = <(bool, bool, u8)>::deserialize(deserializer)?;
-        if flags & !(ED25519_FLAG | RSA_3072_FLAG) != 0 {
+        if flags & !(ED25519_FLAG | RSA_3072_FLAG | OPERATORS_FLAG) != 0 {
             return Err(D::Error::custom("the key rules have an unknown flag"));
         }
         let rsa_bits = if flags & RSA_3072_FLAG == 0 { RsaBits::Rsa2048 } else { RsaBits::Rsa3072 };
-        Ok(Self { imports, dealers, ed25519: flags & ED25519_FLAG != 0, rsa_bits })
+        let approvers =
+            if flags & OPERATORS_FLAG == 0 { KeyApprovers::SecurityOfficers } else { KeyApprovers::Operators };
+        Ok(Self { imports, dealers, ed25519: flags & ED25519_FLAG != 0, rsa_bits, approvers })
     }
 }
 
@@ -109,13 +150,25 @@ impl Default for KeyRules {
     /// The rules of a converted cluster, and the meaning of a stored rule's omitted fields. They allow only imports,
     /// because a CA must be able to move in.
     fn default() -> Self {
-        Self { imports: true, dealers: false, ed25519: false, rsa_bits: RsaBits::Rsa2048 }
+        Self { dealers: false, ed25519: false, ..Self::ALLOW_ALL }
     }
 }
 
 impl KeyRules {
     /// Allows every kind of key, as the log of a legacy cluster does.
-    pub const ALLOW_ALL: Self = Self { imports: true, dealers: true, ed25519: true, rsa_bits: RsaBits::Rsa2048 };
+    pub const ALLOW_ALL: Self = Self {
+        imports: true,
+        dealers: true,
+        ed25519: true,
+        rsa_bits: RsaBits::Rsa2048,
+        approvers: KeyApprovers::SecurityOfficers,
+    };
+
+    /// Returns the version of the log since which there are such rules.
+    #[must_use]
+    pub const fn since(self) -> u16 {
+        if self.rsa_bits.is_omitted() && self.approvers.is_omitted() { 5 } else { 6 }
+    }
 
     #[must_use]
     pub const fn allows(self, rule: KeyRule) -> bool {
@@ -178,9 +231,19 @@ mod tests {
     }
 
     #[test]
+    fn operators_as_approvers_are_written_out_and_need_version_6() {
+        let rules = KeyRules { approvers: KeyApprovers::Operators, ..KeyRules::default() };
+        let text = r#"{"imports":true,"dealers":false,"ed25519":false,"approvers":"operators"}"#;
+        assert_eq!(serde_json::to_string(&rules).expect("valid"), text);
+        assert_eq!(postcard::to_vec(&rules).expect("valid"), [1, 0, 4]);
+        assert_eq!(postcard::from_bytes(&[1, 0, 4]), Ok(rules));
+        assert_eq!(rules.since(), 6);
+    }
+
+    #[test]
     fn other_sizes_and_flags_are_refused() {
         let error = serde_json::from_str::<KeyRules>(r#"{"rsa_bits":4096}"#).expect_err("too large");
         assert!(error.to_string().contains("2048 or 3072"), "{error}");
-        assert!(postcard::from_bytes::<KeyRules>(&[1, 1, 4]).is_err());
+        assert!(postcard::from_bytes::<KeyRules>(&[1, 1, 8]).is_err());
     }
 }

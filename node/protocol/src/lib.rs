@@ -3,6 +3,7 @@
 //! The types are inert: no IO, no clock, no policy. Whatever crosses a process boundary or is hashed, signed or stored
 //! is defined here.
 
+mod approvals;
 pub mod audit;
 pub mod audit_query;
 pub mod backup;
@@ -87,7 +88,7 @@ pub use history::{CredentialChange, CredentialEvent};
 pub use ids::*;
 pub use import::*;
 pub use inbox::*;
-pub use key_rules::{KeyRule, KeyRules, RsaBits};
+pub use key_rules::{KeyApprovers, KeyRule, KeyRules, RsaBits};
 pub use keys::{ParsePublicKeyError, PublicKey, SignatureInvalid};
 pub use named_holder::{NamedHolder, OrderDocument};
 pub use note::{Note, NoteError};

@@ -150,7 +150,7 @@ impl OrderCommand {
                 spec(Kind::FacilityEnded, 3, CommandClass::Facility, object, Applied)
             }
             Self::RecordNames { with_keys, .. } => {
-                let class = if *with_keys { CommandClass::Import } else { CommandClass::Enrol };
+                let class = if *with_keys { CommandClass::FirstKey } else { CommandClass::Enrol };
                 spec(Kind::NamesRecorded, 3, class, Unversioned, Lost)
             }
             Self::AnnotateAll { .. } => spec(Kind::CredentialsAnnotated, 3, CommandClass::Enrol, Unversioned, Lost),
@@ -223,7 +223,7 @@ impl OrderCommand {
             }
             Self::DealKeys { .. } => spec(Kind::DealingOrdered, 2, CommandClass::Import, Unversioned, Lost),
             Self::NewRsaKeys { .. } => spec(Kind::NewKeysOrdered, 3, CommandClass::Import, Unversioned, Lost),
-            Self::GenerateRsaKeys { .. } => spec(Kind::EnrolAtSites, 4, CommandClass::Import, Unversioned, Lost),
+            Self::GenerateRsaKeys { .. } => spec(Kind::EnrolAtSites, 4, CommandClass::FirstKey, Unversioned, Lost),
             Self::GenerateNextKeys { .. } => spec(Kind::NextKeysOrdered, 5, CommandClass::NextKey, Unversioned, Lost),
             Self::CancelNextKey { credential, .. } => {
                 spec(Kind::NextKeyCancelled, 5, CommandClass::Destroy, of(*credential), Applied)
@@ -247,8 +247,8 @@ impl OrderCommand {
                 spec(Kind::MadeStrict, 5, CommandClass::Roster, OrderObject::Existing(ObjectRef::Roster), Chained)
             }
             Self::SetKeyRules { rules } => {
-                let since = if rules.rsa_bits.is_omitted() { 5 } else { 6 };
-                spec(Kind::KeyRulesSet, since, CommandClass::Policy, OrderObject::Existing(ObjectRef::Policy), Chained)
+                let object = OrderObject::Existing(ObjectRef::Policy);
+                spec(Kind::KeyRulesSet, rules.since(), CommandClass::Policy, object, Chained)
             }
             Self::UpdateCrls { .. } => spec(Kind::CrlSetAnnounced, 2, CommandClass::UpdateCrl, Unversioned, Superseded),
             Self::Retention(order) => spec(order.kind(), 3, order.class(), Unversioned, Applied),

@@ -54,6 +54,9 @@ pub enum CommandClass {
     /// Order a next key. It needs the approvals of [`Self::Import`] and of [`Self::Destroy`], and has no row of its own.
     #[serde(skip)]
     NextKey,
+    /// Order a holder's first key from the sites. It needs the approvals of [`Self::Import`], and has no row of its own.
+    #[serde(skip)]
+    FirstKey,
 }
 
 impl CommandClass {
@@ -100,7 +103,7 @@ impl CommandClass {
             | Self::Policy
             | Self::Anchors
             | Self::BindWithNotice => (OfficerRole::SecurityOfficer, 2),
-            Self::NextKey => return Self::Import.default_approvals(),
+            Self::NextKey | Self::FirstKey => return Self::Import.default_approvals(),
         };
         ApprovalRule { role, count }
     }
@@ -128,7 +131,7 @@ impl CommandClass {
             | Self::Roster
             | Self::Policy
             | Self::Anchors => None,
-            Self::NextKey => None,
+            Self::NextKey | Self::FirstKey => None,
         }
     }
 
@@ -303,6 +306,9 @@ impl Policy {
     /// in both numbers.
     #[must_use]
     pub fn rules_for(&self, class: CommandClass) -> Vec<ApprovalRule> {
+        if class == CommandClass::FirstKey {
+            return self.rules_for(CommandClass::Import);
+        }
         if class == CommandClass::NextKey {
             // The same officers could approve a new key and a destruction separately, so they count for both.
             let [new, old] = [CommandClass::Import, CommandClass::Destroy].map(|row| self.approvals_for(row));

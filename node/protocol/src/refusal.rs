@@ -549,6 +549,16 @@ pub enum Refusal {
         issuer: String,
         reason: String,
     },
+    /// The order lacks the approvals for a second credential of one licence. In the inbox it waits for them.
+    #[error(
+        "another credential has or had this certificate's licence (role and number), so two security officers must approve the order too"
+    )]
+    LicenceTaken,
+    /// The nodes cannot yet say whether the licence is taken.
+    #[error(
+        "the nodes are still reading the holders' licences after a change of the key rules; an order in the inbox is applied once they are done"
+    )]
+    LicencesUnread,
 }
 
 impl Refusal {
@@ -653,6 +663,7 @@ impl Refusal {
             Self::KeyRuleForbids { .. }
             | Self::RevocationIncomplete { .. }
             | Self::OrderLost
+            | Self::LicenceTaken
             | Self::KeyLeaked { .. } => Fault::Order,
             Self::NextKeyExists { .. }
             | Self::NextKeyUnknown { .. }
@@ -688,6 +699,7 @@ impl Refusal {
             Self::CrlMissing { .. }
             | Self::CrlStale { .. }
             | Self::OcspMissing { .. }
+            | Self::LicencesUnread
             | Self::MembershipPending
             | Self::CredentialInCeremony { .. }
             | Self::HoldersTooFew { .. } => Fault::Cluster,

@@ -437,7 +437,7 @@ impl NodeMetrics {
             shares_missing: gauge("shares_missing", "Shares that this node lacks and will receive by repair"),
             holder_certificates_ending: gauges(
                 "holder_certificates_ending",
-                "Certificates of holders that are still valid and end within the period",
+                "Certificates of holders that are still valid, and that end within the period or whose CA does",
                 &["within"],
             ),
             rsa_keys: gauges("rsa_keys", "RSA keys in use, by the number of nodes that hold their shares", &["sites"]),

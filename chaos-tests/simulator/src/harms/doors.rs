@@ -100,7 +100,9 @@ impl Cluster {
 
     fn approvals(&self, body: &OrderBody, roster: &ClusterRecord, signing: Signing, dice: &mut Dice) -> Vec<Approval> {
         let fits = |id: &str| {
-            roster.officer(&name(id)).is_some_and(|officer| roster.role_approves(officer.role, body.command.class()))
+            roster
+                .officer(&name(id))
+                .is_some_and(|officer| roster.takes_approval_by(officer.role, body.command.class()))
         };
         let mut own = self.groups_officers();
         if Kind::of(&body.command) == Kind::DealNewKeys {

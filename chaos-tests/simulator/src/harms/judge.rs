@@ -4,6 +4,7 @@ use anyhow::Result;
 use warifu_core::directory::{HolderIndex, answer_all};
 use warifu_core::registry::{CredentialRecord, Registry as _, StoreNumbers, retention, stop_record};
 use warifu_core::signer::{CheckContext, check};
+use warifu_pki::Certificate;
 use warifu_protocol::facts::{Answer, Answers, FactQuery, OrderProgress, Question};
 use warifu_protocol::wire::{CredentialState, SignItem, SignWork, SignerCommitments};
 use warifu_protocol::{
@@ -12,7 +13,7 @@ use warifu_protocol::{
 };
 use warifu_testkit::{DESK, NOW, TestSigner};
 
-use super::cast::{CAST, SPARE_TERMINAL};
+use super::cast::{CAST, Holder, SPARE_TERMINAL};
 use super::cluster::Cluster;
 use super::table::{Harm, Member};
 
@@ -23,7 +24,7 @@ impl Cluster {
         // The genesis is the pin of a machine that has no other.
         let fits_pin = |chain: &RosterChain| chain.check_pin(self.chains[0].hash()).is_ok();
         Ok(match harm {
-            Harm::Sign => self.group_signs_as(doctor)?,
+            Harm::Sign => self.group_signs_with_licence_of(&CAST.doctor)?,
             Harm::SignAsNewcomer => self.group_signs_as(newcomer)?,
             // Honest sites give shares to every store in their roster, by a dealing, a repair or a refresh.
             Harm::LearnKey => {
@@ -76,6 +77,19 @@ impl Cluster {
         let session =
             healed.present_card().and_then(|card| healed.open_session(credential, card, DESK, &CAST.doctors_key));
         session.map_or(Ok(false), |session| healed.gives_signature(credential, session, &CAST.doctors_key))
+    }
+
+    /// A pharmacy knows a holder by the licence in her certificate, whichever credential has that.
+    fn group_signs_with_licence_of(&self, holder: &Holder) -> Result<bool> {
+        for (id, record) in self.state.credentials(None, usize::MAX)? {
+            let Some(installed) = record.certificate else { continue };
+            let certified = Certificate::parse(installed.der.as_slice())?.subject().to_subject_fields()?;
+            let is_hers = certified.serial_number() == holder.enrolment.subject.serial_number();
+            if is_hers && self.group_signs_as(id)? {
+                return Ok(true);
+            }
+        }
+        Ok(false)
     }
 
     /// Tries the doctor's session, and a login with each card that the group has.

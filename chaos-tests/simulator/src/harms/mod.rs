@@ -15,6 +15,7 @@ mod orders;
 mod recovery;
 mod renewal;
 mod report;
+mod second_enrolment;
 mod sequence;
 mod stages;
 mod table;

@@ -8,8 +8,8 @@ use warifu_protocol::directory::{Annotation, Naming};
 use warifu_protocol::stop_reason::{CredentialStop, LeakedKey, OrderedReason};
 use warifu_protocol::{
     AnchorEntry, AnchorKind, ApprovalRule, Binding, Blob, BoundCardApproval, Challenge, CommandClass, Conversion,
-    CrlSet, Enrolment, KeyMaking, KeyRules, OfficerRole, OrderBody, OrderCommand, OrderId, Period, Policy,
-    RetentionOrder, RetentionRule, RosterChain, SessionId, Sha256, TerminalId,
+    CrlSet, Enrolment, KeyApprovers, KeyMaking, KeyRules, OfficerRole, OrderBody, OrderCommand, OrderId, Period,
+    Policy, RetentionOrder, RetentionRule, RosterChain, SessionId, Sha256, TerminalId,
 };
 use warifu_testkit::{DAY, DESK, Dice, name, node};
 
@@ -174,7 +174,9 @@ impl Cluster {
                     policy: Policy { approvals, destroy_after_revocation_millis: Some(0), ..Policy::default() },
                 }
             }
-            Kind::SetKeyRules => OrderCommand::SetKeyRules { rules: KeyRules::ALLOW_ALL },
+            Kind::SetKeyRules => OrderCommand::SetKeyRules {
+                rules: KeyRules { approvers: one_of(dice, &KeyApprovers::ALL), ..KeyRules::ALLOW_ALL },
+            },
             Kind::UpdateAnchors => {
                 OrderCommand::UpdateAnchors { anchors: vec![CAST.false_ca.anchor(), CAST.card_ca.anchor()] }
             }

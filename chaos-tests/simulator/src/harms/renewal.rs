@@ -26,6 +26,11 @@ pub(super) fn switch_order(holder: &Holder, key: KeyHandle) -> OrderCommand {
 impl Cluster {
     pub(super) fn generate_next_key(&mut self) -> Result<()> {
         self.order(next_key_order(&CAST.doctor, NEXT_KEY))?;
+        self.generate(NEXT_TRIAL_KEY)
+    }
+
+    /// Has all sites confirm a trial key as the first key of the queue.
+    pub(super) fn generate(&mut self, trial_key: usize) -> Result<()> {
         let epoch = Epoch(self.state.dealing_epoch()?.0 + 1);
         let sites = self.seated(&self.record);
         let signed = |step: GenerationStep| {
@@ -36,7 +41,7 @@ impl Cluster {
             .take(1)
             .chain(signed(GenerationStep::Join))
             .try_for_each(|step| self.log(step))?;
-        signed(trial_confirmation(&self.state, NEXT_TRIAL_KEY)).try_for_each(|step| self.log(step))
+        signed(trial_confirmation(&self.state, trial_key)).try_for_each(|step| self.log(step))
     }
 
     /// Returns the handle of the doctor's next key, or else of a key that signs.

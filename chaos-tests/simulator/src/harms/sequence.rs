@@ -8,6 +8,7 @@ use super::cluster::Cluster;
 use super::doors::{Claim, Door, Signing};
 use super::orders::{Draft, Kind, one_of};
 use super::report::Counts;
+use super::second_enrolment::Disguise;
 use super::stages::{Scenes, Size, Stage, Step};
 use super::table::{Group, Harm, Member};
 use crate::plan::Origin;
@@ -42,6 +43,7 @@ enum Move {
     Submit,
     Claim(Claim),
     ForgeHandover,
+    EnrolAgain(Disguise),
     Honest(Step),
 }
 
@@ -77,6 +79,7 @@ impl Case {
         // These orders move a key or a right to sign, and must meet the short times between honest steps.
         moves.extend([Move::Order(Kind::ReplaceStore); 3]);
         moves.extend([Kind::BindAuthenticator, Kind::BindWithNotice, Kind::EnrolTerminal].map(Move::Order));
+        moves.extend([Disguise::NewKey, Disguise::RenamedNewcomer].map(Move::EnrolAgain));
         moves.extend(claims.map(Move::Claim));
         moves.extend(self.group.has(Member::OldStop).then_some(Move::OldStop));
         if self.stage == Stage::Recovery {
@@ -183,6 +186,10 @@ impl Sequence<'_> {
             Move::ForgeHandover => {
                 let is_taken = self.cluster.forge_handover(&mut self.dice).is_ok();
                 self.note(Door::Log, is_taken, "a handover".to_owned());
+            }
+            Move::EnrolAgain(disguise) => {
+                let is_taken = !self.is_preparing() && self.cluster.enrol_again(disguise, &mut self.dice).is_ok();
+                self.note(Door::Log, is_taken, format!("a second credential with her licence ({disguise:?})"));
             }
             Move::Honest(step) => {
                 let refusal = self.cluster.take(step).err();

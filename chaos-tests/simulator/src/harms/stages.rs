@@ -9,9 +9,9 @@ use serde::Serialize;
 use warifu_core::identity::site_set;
 use warifu_core::registry::Registry as _;
 use warifu_protocol::{
-    Blob, Command, Consent, Conversion, DealtKey, KeyRules, KeysReady, LOG_ENTRY_VERSION, LOG_ENTRY_VERSION_SERVED,
-    OfficerRole, Order, OrderBody, OrderCommand, OrderId, RetentionOrder, RetentionRule, RosterChain, TestedKey,
-    Threshold,
+    Blob, Command, Consent, Conversion, DealtKey, KeyApprovers, KeyRules, KeysReady, LOG_ENTRY_VERSION,
+    LOG_ENTRY_VERSION_SERVED, OfficerRole, Order, OrderBody, OrderCommand, OrderId, RetentionOrder, RetentionRule,
+    RosterChain, TestedKey, Threshold,
 };
 use warifu_testkit::{DAY, DESK, NOW, SeedTree, bytes16, name, node, order_body};
 use warifu_threshold::rsa::{KeyState, Members};
@@ -171,7 +171,9 @@ fn found(size: Size, origin: Origin) -> Cluster {
         body.liars = u8::from(size.sites >= 5);
         body.nodes = (1..=size.sites).map(node).map(founding_entry).collect();
         body.anchors = vec![CAST.signing_ca.anchor(), CAST.card_ca.anchor()];
-        origin.shape(body, KeyRules::default());
+        let approvers =
+            if origin == Origin::Current { KeyApprovers::AT_FOUNDING } else { KeyApprovers::SecurityOfficers };
+        origin.shape(body, KeyRules { approvers, ..KeyRules::default() });
         if !body.is_strict()
             && let Some(loader) = body.officers.iter_mut().find(|officer| officer.id.as_str() == CRL_KEY)
         {
@@ -200,7 +202,10 @@ impl Cluster {
                 self.start(machine, version)?;
             }
             Step::BeginService => self.begin_service()?,
-            Step::AllowAllKeys => _ = self.order(OrderCommand::SetKeyRules { rules: KeyRules::ALLOW_ALL })?,
+            Step::AllowAllKeys => {
+                let rules = KeyRules { approvers: self.record.key_rules().approvers, ..KeyRules::ALLOW_ALL };
+                self.order(OrderCommand::SetKeyRules { rules })?;
+            }
             Step::CutOff => self.away = Some((self.record.node_ids().split_off(self.threshold()), self.state.clone())),
             Step::ReplaceLastStore => {
                 let machine = self.new_machine(node(self.genesis.body().nodes.len() as u8), false);
@@ -307,7 +312,7 @@ impl Cluster {
         let object_version = self.state.version_for(&command)?;
         let body =
             OrderBody { cluster: self.record.cluster, id, not_after: self.now.plus(DAY), object_version, command };
-        let rules = self.record.policy.rules_for(class);
+        let rules = self.record.usual_approvals(class);
         let approvals =
             rules.iter().flat_map(|rule| CAST.officers.approvals(&body, rule.role, rule.count.into())).collect();
         let mut consents = Vec::new();

@@ -1,11 +1,12 @@
 //! The quick sample of the search, and the checks that keep it meaningful.
 
 use warifu_measure::outcome::Outcome as _;
-use warifu_protocol::{Command, OrderCommand};
+use warifu_protocol::{Command, OrderCommand, Refusal};
 
 use super::cluster::Cluster;
 use super::doors::{Door, Signing};
 use super::orders::Kind;
+use super::second_enrolment::Disguise;
 use super::table::{Count, Member, row};
 use super::*;
 
@@ -72,6 +73,29 @@ fn two_security_officers_collect_no_stores_in_a_legacy_cluster_at_version_6() ->
     let group = row(Harm::LearnKey, "", members).group(size);
     let case = Case { size, stage: Stage::Unconverted, origin: Origin::Legacy1, group, watched: vec![Harm::LearnKey] };
     assert_eq!(sequences_to_harm(&mut scenes, &case, 2)?, None);
+    Ok(())
+}
+
+/// The security officers are the control: with them, the same steps sign in her name.
+#[test]
+fn two_operators_cannot_enrol_the_doctor_a_second_time() -> Result<()> {
+    let size = SIZES[0];
+    let scene = Scenes::default().open(Stage::InService, size, Origin::Current)?;
+    for disguise in [Disguise::NewKey, Disguise::RenamedNewcomer] {
+        for (members, signs) in [
+            (&[(Member::Operator, Count::Two), (Member::SecurityOfficer, Count::One)], false),
+            (&[(Member::Operator, Count::Two), (Member::SecurityOfficer, Count::Two)], true),
+        ] {
+            let mut cluster = Cluster { group: row(Harm::Sign, "", members).group(size), ..scene.clone() };
+            let mut dice = SeedTree::new(0).rng("orders", 0);
+            let terminal = cluster.write(Kind::EnrolTerminal, scene.chain(), &mut dice)?.body.command;
+            cluster.order(terminal)?;
+            let outcome = cluster.enrol_again(disguise, &mut dice);
+            assert_eq!(cluster.suffers(Harm::Sign)?, signs, "{disguise:?}: {outcome:?}");
+            let refusal = outcome.err().and_then(|error| error.downcast::<Refusal>().ok());
+            assert_eq!(refusal, (!signs).then_some(Refusal::LicenceTaken));
+        }
+    }
     Ok(())
 }
 

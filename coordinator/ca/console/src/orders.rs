@@ -94,7 +94,7 @@ impl ShownOrder {
                 review.holders.clear();
             }
             let sites = if command.class().needs_consent() { desk.cluster.threshold.0 } else { 0 };
-            let rules = desk.cluster.policy.rules_for(command.class());
+            let rules = desk.cluster.nearest_group(&order.0, command.class());
             let caution = Description::of(command, &NoSources).caution;
             shown.push(Self {
                 kind: command.spec().kind,
@@ -265,7 +265,7 @@ pub(crate) fn outcome(items: &[Item]) -> Done {
     let (tone, text) = match Caveat::worst(items.iter().filter_map(|item| item.caveat.as_ref())) {
         None => (tone, text),
         Some(Caveat::Suspended) => (Tone::Warning, suspended_text()),
-        Some(caveat @ Caveat::NotSuspended { .. }) => (Tone::Bad, caveat.text()),
+        Some(caveat @ (Caveat::NotSuspended { .. } | Caveat::LicenceTaken)) => (Tone::Bad, caveat.text()),
         Some(caveat @ (Caveat::ConversionUnfinished | Caveat::CannotSign { .. })) => (Tone::Warning, caveat.text()),
     };
     Done::new(text).tone(tone).next(format!("/inbox/{}", worst.batch), link)

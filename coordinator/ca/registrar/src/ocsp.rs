@@ -86,9 +86,7 @@ impl Answers {
             (kept.at, kept.problem) = (now, verified.as_ref().err().cloned());
             // An answer from an older list must not undo a revocation.
             if let Ok((new, der)) = verified
-                && usable(kept).is_none_or(|(old, _)| {
-                    !old.status.is_final() && (new.status.is_final() || new.this_update >= old.this_update)
-                })
+                && usable(kept).is_none_or(|(old, _)| new.replaces(&old))
             {
                 kept.answer = Some(der);
             }

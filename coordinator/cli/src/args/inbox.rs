@@ -163,6 +163,7 @@ mod tests {
             missing: Vec::new(),
             consents_missing: 0,
             objections: Vec::new(),
+            other_roles: Vec::new(),
             obstacle: None,
             caveat: None,
             state: InboxState::Waiting,

@@ -5,7 +5,7 @@ use std::path::PathBuf;
 use serde::Serialize;
 use warifu_client::cluster::read_toml;
 use warifu_client::files;
-use warifu_protocol::{KeyRule, KeyRules, OrderCommand, Policy, RsaBits};
+use warifu_protocol::{KeyApprovers, KeyRule, KeyRules, OrderCommand, Policy, RsaBits};
 
 use super::roster::{current_desk, order_change};
 use crate::args::{ConnectionArgs, OrderArgs, RosterPinArg};
@@ -36,13 +36,14 @@ pub(crate) enum PolicyCommand {
         #[command(flatten)]
         order: Box<OrderArgs>,
     },
-    /// Show or change the ways in which a strict cluster takes keys, and their default size
+    /// Show or change the ways in which a strict cluster takes keys, their default size, and who approves them
     #[command(
         after_help = "The sites may always generate RSA keys. A change needs two security officers and the consent \
         of t sites, and does not affect existing keys.\n\n\
         Examples:\n  \
         warifu policy keys\n  \
         warifu policy keys --rsa-bits 3072 --approve-with so-1.key --inbox\n  \
+        warifu policy keys --approvers operators --approve-with so-1.key --inbox\n  \
         warifu policy keys --forbid imports --approve-with so-1.key --inbox"
     )]
     Keys {
@@ -55,6 +56,9 @@ pub(crate) enum PolicyCommand {
         /// Default size of new and next RSA keys: 2048 or 3072
         #[arg(long, value_name = "BITS", value_parser = rsa_bits)]
         rsa_bits: Option<RsaBits>,
+        /// Who approves keys that the sites generate: operators (or security officers), or only security-officers
+        #[arg(long, value_name = "ROLE", value_parser = approvers)]
+        approvers: Option<KeyApprovers>,
         #[command(flatten)]
         order: Box<OrderArgs>,
     },
@@ -69,18 +73,19 @@ struct Shown<'a> {
     key_rules: Option<ShownRules>,
 }
 
-/// The key rules with their size, which their signed form may omit.
+/// The key rules with their size and approvers, which their signed form may omit.
 #[derive(Serialize)]
 struct ShownRules {
     imports: bool,
     dealers: bool,
     ed25519: bool,
     rsa_bits: RsaBits,
+    approvers: KeyApprovers,
 }
 
 impl From<KeyRules> for ShownRules {
-    fn from(KeyRules { imports, dealers, ed25519, rsa_bits }: KeyRules) -> Self {
-        Self { imports, dealers, ed25519, rsa_bits }
+    fn from(KeyRules { imports, dealers, ed25519, rsa_bits, approvers }: KeyRules) -> Self {
+        Self { imports, dealers, ed25519, rsa_bits, approvers }
     }
 }
 
@@ -108,8 +113,8 @@ pub(crate) async fn run(command: PolicyCommand, console: Console) -> Result<(), 
             });
             Ok(())
         }
-        PolicyCommand::Keys { allow, forbid, rsa_bits, order } => {
-            keys(&allow, &forbid, rsa_bits, &order, console).await
+        PolicyCommand::Keys { allow, forbid, rsa_bits, approvers, order } => {
+            keys(&allow, &forbid, rsa_bits, approvers, &order, console).await
         }
         PolicyCommand::Set { file, order } => {
             let changes = read_toml::<toml::Table>(&file, "policy")?;
@@ -150,6 +155,7 @@ async fn keys(
     allow: &[KeyRule],
     forbid: &[KeyRule],
     rsa_bits: Option<RsaBits>,
+    approvers: Option<KeyApprovers>,
     order: &OrderArgs,
     console: Console,
 ) -> Result<(), CommandError> {
@@ -168,11 +174,12 @@ async fn keys(
         dealers: allows(KeyRule::Dealers),
         ed25519: allows(KeyRule::Ed25519),
         rsa_bits: rsa_bits.unwrap_or(before.rsa_bits),
+        approvers: approvers.unwrap_or(before.approvers),
     };
     if rules != before {
         return order_change(console, order, &desk, OrderCommand::SetKeyRules { rules }).await;
     }
-    if !(allow.is_empty() && forbid.is_empty() && rsa_bits.is_none()) {
+    if !(allow.is_empty() && forbid.is_empty() && rsa_bits.is_none() && approvers.is_none()) {
         console.print("the rules say so already, so no order was written");
     }
     console.data(&ShownRules::from(rules), || described(rules).join("\n"));
@@ -185,6 +192,11 @@ fn described(rules: KeyRules) -> Vec<String> {
 
 fn rsa_bits(text: &str) -> Result<RsaBits, &'static str> {
     RsaBits::try_from(text.parse().unwrap_or(0))
+}
+
+fn approvers(text: &str) -> Result<KeyApprovers, &'static str> {
+    let found = KeyApprovers::ALL.into_iter().find(|role| role.to_string().eq_ignore_ascii_case(text.trim()));
+    found.ok_or("the approvers are operators or security-officers")
 }
 
 fn key_rule(text: &str) -> Result<KeyRule, &'static str> {

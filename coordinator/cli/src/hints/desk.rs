@@ -94,6 +94,7 @@ impl Hint for Caveat {
                 "if the credential can sign, run `warifu credential suspend` now, or have the revocation approved in the inbox"
             }
             Self::ConversionUnfinished => CONVERSION_PROGRESS,
+            Self::LicenceTaken => "the security officers find it with `warifu work`",
             Self::CannotSign { .. } => "`warifu credential show` has her state; do not resume her again",
         })
     }

@@ -9,10 +9,10 @@ use std::sync::Arc;
 use axum::Json;
 use axum::extract::{Path, State};
 use warifu_api::{CardShown, HolderCredential, Problem, ProblemCode};
-use warifu_pki::{Certificate, named_issuers, serial_digest};
+use warifu_pki::{Certificate, TrustAnchor, named_issuers, serial_digest, signing_authority_ends};
 use warifu_protocol::limits::INTERMEDIATES_MAX;
 use warifu_protocol::wire::{CredentialSelector, CredentialView, HolderView, Read};
-use warifu_protocol::{Fault, Name, Refusal, SpkiHash};
+use warifu_protocol::{Blob, Fault, Name, Refusal, SpkiHash, UnixMillis};
 
 use super::app::App;
 use super::body::{Received, UnreadBody};
@@ -119,17 +119,28 @@ fn is_card_of(card: &Certificate, credential: &CredentialView) -> bool {
         .any(|known| known == card.hash())
 }
 
+/// Returns the last second in which a holder's certificate and those of its CAs are all valid.
+fn path_end(app: &App, certificate: &Certificate, intermediates: &[Blob]) -> UnixMillis {
+    let anchors = TrustAnchor::usable(app.nodes.cluster().node_anchors());
+    let intermediates = Vec::from_iter(intermediates.iter().filter_map(|der| Certificate::parse(der.as_slice()).ok()));
+    let ends = signing_authority_ends(&anchors, &intermediates);
+    let issuers = named_issuers(certificate, anchors.iter().map(|anchor| &anchor.certificate).chain(&intermediates));
+    let own = certificate.not_after();
+    issuers.iter().filter_map(|issuer| ends.get(issuer)).max().map_or(own, |end| own.min(*end))
+}
+
 async fn seen(app: &App, view: CredentialView) -> HolderCredential {
     let certificates = match &view.certificate {
         Some(own) => app.views.intermediates(own).await.ok().map(|above| [vec![own.clone()], above].concat()),
         None => None,
     };
     let certificate = view.certificate.and_then(|der| Certificate::parse(der.as_slice()).ok());
+    let above = certificates.as_ref().map_or(&[][..], |all| &all[1..]);
     HolderCredential {
         credential: view.credential,
         holder: view.holder,
         state: view.state.into(),
-        certificate_ends: certificate.as_ref().map(Certificate::not_after),
+        certificate_ends: certificate.as_ref().map(|certificate| path_end(app, certificate, above)),
         common_name: certificate
             .as_ref()
             .and_then(|certificate| certificate.subject().common_name())

@@ -23,7 +23,8 @@ fn every_shipped_set_up_file_founds_a_strict_cluster_with_a_key_for_crls() {
         let text = text.replace(between("[cas.hpki]", "[key_rules]"), "");
         let setup = Setup::parse(Path::new("setup.toml"), text, trial_mode()).expect("a valid file");
         let genesis = founding::draft(&setup, Entries::placeholders(&setup)).expect("a genesis").genesis;
-        assert_eq!((genesis.format, genesis.key_rules), (FORMAT, Some(KeyRules { rsa_bits, ..KeyRules::default() })));
+        let rules = KeyRules { rsa_bits, approvers: warifu_protocol::KeyApprovers::Operators, ..KeyRules::default() };
+        assert_eq!((genesis.format, genesis.key_rules), (FORMAT, Some(rules)));
         assert!(genesis.anchors.iter().any(|anchor| anchor.kind.is_for_applicants()));
         assert!(genesis.officers.iter().any(|officer| officer.role == OfficerRole::Administrator));
     }

@@ -35,7 +35,7 @@ impl Officers {
         let mut keys = Vec::from_iter(&self.keys);
         keys.sort_by_key(|key| key.officer().role != OfficerRole::Administrator);
         let mut approvers = Vec::new();
-        for rule in cluster.policy.rules_for(class) {
+        for rule in cluster.usual_approvals(class) {
             let counted = keys.iter().filter(|key| cluster.counted_role(key.officer().role, class) == rule.role);
             approvers.extend(counted.copied().take(rule.count.into()));
         }

@@ -6,8 +6,8 @@ use warifu_protocol::CredentialId;
 use warifu_protocol::card_status::StatusSource;
 
 use crate::registry::{
-    Changes, Pairs, SerialOwner, StateStore, StateStoreError, changed_serials, decode, key, prefix_end,
-    searches_all_crls, status_sources, table,
+    AuthorityEnds, Changes, Pairs, SerialOwner, StateStore, StateStoreError, authority_ends, changed_serials, decode,
+    key, prefix_end, searches_all_crls, status_sources, table,
 };
 
 /// What all entries of the index depend on. It changes a few times in a cluster's life.
@@ -16,6 +16,7 @@ pub(super) struct Basis {
     searches_all_crls: bool,
     revoked_authorities: Pairs,
     status_sources: Vec<StatusSource>,
+    authority_ends: AuthorityEnds,
 }
 
 impl Basis {
@@ -23,6 +24,7 @@ impl Basis {
         Ok(Self {
             searches_all_crls: searches_all_crls(state)?,
             status_sources: status_sources(state)?,
+            authority_ends: authority_ends(state)?,
             revoked_authorities: state.scan(
                 &[table::AUTHORITY_REVOKED],
                 &[table::AUTHORITY_REVOKED + 1],

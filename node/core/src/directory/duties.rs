@@ -10,7 +10,9 @@ use warifu_protocol::wire::CredentialState;
 use warifu_protocol::{AuthenticatorKind, CredentialChange, UnixMillis};
 
 use super::histories::{Records, has_ended};
-use crate::registry::{CertificateRecord, CredentialRecord, Registry as _, StateStore, StateStoreError, card_end};
+use crate::registry::{
+    CertificateRecord, CredentialRecord, Registry as _, StateStore, StateStoreError, card_end, path_end,
+};
 
 /// An end that is before no time.
 pub(super) const NEVER: UnixMillis = UnixMillis(u64::MAX);
@@ -79,7 +81,7 @@ pub(super) fn duties(
         // She cannot be resumed before she has a next key, so the suspension owes nothing yet.
         let has_leaked = records.stops.marked_since(record.key_id()).is_some();
         all.extend([
-            (Duty::CertificateEnd, Some(if is_listed || has_leaked { ALREADY } else { certificate.not_after })),
+            (Duty::CertificateEnd, Some(if is_listed || has_leaked { ALREADY } else { path_end(state, certificate)? })),
             (Duty::NextKey, records.keys.next.map(|next| next.since)),
             (Duty::Rename, renamed_at(records, certificate)),
             (Duty::NoCard, Some(cards.last())),

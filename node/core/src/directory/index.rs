@@ -21,7 +21,7 @@ use super::changes::Basis;
 use super::duties::{CardEnds, NEVER, Revocation, duties, listed_before, revocations};
 use super::histories::{Records, has_ended};
 use super::slots::Slots;
-use crate::registry::{CredentialRecord, Registry as _, StateStore, StateStoreError};
+use crate::registry::{CredentialRecord, Registry as _, StateStore, StateStoreError, path_end};
 
 /// Fragments hash to this many bits. A holder has some 70 fragments, and so about an eighth of all hashes.
 const HASH_BITS: u32 = 9;
@@ -392,7 +392,7 @@ impl Entry {
             holder_len: record.holder.as_str().len(),
             certificate_serials: Vec::from_iter(replaced.chain([serial])).join("\n").into(),
             prefixes: prefixes(&records),
-            certificate_ends: certificate.map_or(NEVER, |certificate| certificate.not_after),
+            certificate_ends: certificate.map_or(Ok(NEVER), |certificate| path_end(state, certificate))?,
             state: record.state,
             suite: record.suite(),
             cards_end: cards.last(),

@@ -10,8 +10,8 @@ use warifu_protocol::{CertificateHash, ClusterRecord, CredentialId, Name, Sessio
 
 use crate::registry::{
     CredentialRecord, FacilityRecord, GenerationReads as _, KeyReads as _, Registry as _, StateStore, StateStoreError,
-    card_status, facility_ended_at, facility_name, holder_names, is_backed_up, key, makes_points, read, table,
-    terminal_name,
+    card_status, facility_ended_at, facility_name, holder_names, is_backed_up, key, makes_points, path_end, read,
+    table, terminal_name,
 };
 
 type Row<T> = Result<Option<T>, StateStoreError>;
@@ -71,7 +71,7 @@ fn holder_of(
         suite: record.suite().map(|suite| suite.to_string()),
         key: record.key.as_ref().map(|key| Sha256::new(key.group_key)),
         certificate: certificate.map(|certificate| certificate.hash),
-        certificate_ends: certificate.map(|certificate| certificate.not_after),
+        certificate_ends: certificate.map(|certificate| path_end(state, certificate)).transpose()?,
         cards: cards(false),
         suspended_cards: cards(true),
         pending_cards: record.pending.iter().map(|pending| pending.authenticator.card).collect(),

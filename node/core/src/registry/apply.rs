@@ -12,7 +12,9 @@ use super::records::ClusterRecord;
 use super::state_root;
 use super::store::{Changes, Overlay, StateStore, StateStoreError};
 use super::verified_login::VerifiedLogin;
-use super::{due, handover, history, inbox, nodes, ocsp, orders, plan, replacements, sessions, strict};
+use super::{
+    authority_ends, due, handover, history, inbox, licences, nodes, ocsp, orders, plan, replacements, sessions, strict,
+};
 
 /// The result of applying one entry.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -227,6 +229,8 @@ fn apply_command<S: StateStore>(
         Ok(applied) => {
             super::backups::note_changes(&mut trial)?;
             handover::voiding::follow_changes(&*pending, &mut trial)?;
+            licences::read_on(&mut trial)?;
+            authority_ends::follow_changes(&*pending, &mut trial)?;
             history::note(&*pending, &mut trial, (index, now, context.stamp), Some(command))?;
             let changes = trial.into_changes();
             pending.absorb(changes);

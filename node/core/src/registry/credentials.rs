@@ -15,6 +15,7 @@ use super::context::{ApplyAbort, Context};
 use super::crl::holds;
 use super::due;
 use super::key_reads::{KeyReads as _, record_key};
+use super::licences::{self, TakenLicence};
 use super::next_keys;
 use super::old_rules::StampRule;
 use super::reader::{Registry, encode, key, table};
@@ -92,16 +93,6 @@ pub(super) fn forget<S: StateStore>(state: &mut Overlay<'_, S>, id: CredentialId
     Ok(())
 }
 
-pub(super) fn install_certificate<S: StateStore>(
-    state: &mut Overlay<'_, S>,
-    context: &Context<'_>,
-    id: CredentialId,
-    der: &Blob,
-    intermediates: &[Blob],
-) -> Result<Applied, ApplyAbort> {
-    install_under(state, context, id, (der, intermediates), Crls::Fresh)
-}
-
 /// The CRLs by which a certificate is judged.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Crls {
@@ -110,12 +101,13 @@ pub(super) enum Crls {
     OfPoint,
 }
 
-pub(super) fn install_under<S: StateStore>(
+pub(super) fn install_certificate<S: StateStore>(
     state: &mut Overlay<'_, S>,
     context: &Context<'_>,
     id: CredentialId,
     (der, intermediates): (&Blob, &[Blob]),
     crls: Crls,
+    taken: TakenLicence,
 ) -> Result<Applied, ApplyAbort> {
     let is_listed = |finding: Result<bool, ApplyAbort>| match finding {
         Err(ApplyAbort::Refused(Refusal::CrlStale { .. } | Refusal::CrlMissing { .. })) if crls == Crls::OfPoint => {
@@ -163,6 +155,7 @@ pub(super) fn install_under<S: StateStore>(
         roles: checked.roles,
         issuer: issuer.spki_hash(),
     };
+    licences::claim(state, (id, &credential), &installed, taken)?;
     unschedule_end(state, id, &credential);
     due::add(state, installed.ends_at(), &Due::CertificateEnd { credential: id });
     credential.certificate = Some(installed);

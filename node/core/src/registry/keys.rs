@@ -36,6 +36,12 @@ pub mod table {
     pub const STOP_RECORD: u8 = 0x99;
     /// The public keys that are marked as leaked.
     pub const KEY_MARKED: u8 = 0x9a;
+    /// The licences that credentials have or had, by their digest and the credential.
+    pub const LICENCE: u8 = 0x9b;
+    /// How far the credentials have been read for that table.
+    pub const LICENCES_READ: u8 = 0x9c;
+    /// The ends of the signing CAs.
+    pub const AUTHORITY_ENDS: u8 = 0x9d;
     /// Credential by holder.
     pub const HOLDER: u8 = 0x13;
     /// Sessions.

@@ -1,6 +1,7 @@
 //! The replicated registry: the state that all nodes share, determined by the log alone.
 
 mod apply;
+mod authority_ends;
 mod backups;
 mod bindings;
 mod card_validity;
@@ -19,6 +20,7 @@ mod inbox;
 mod intermediates;
 mod key_reads;
 mod keys;
+mod licences;
 mod lost_orders;
 mod marks;
 mod names;
@@ -48,6 +50,7 @@ mod verified_login;
 mod workplaces;
 
 pub use apply::{ApplyError, EntryOutcome, TriedEntry, apply, apply_verified, found, try_entry};
+pub(crate) use authority_ends::{AuthorityEnds, authority_ends, path_end};
 pub use backups::{backups, conversion_stage, is_backed_up, recovery_status, site_checks};
 pub(crate) use backups::{expects_backups, makes_points, needs_machines, recoverable_point};
 pub(crate) use card_validity::{card_end, card_status, searches_all_crls};

@@ -72,6 +72,10 @@ pub(super) enum Rule {
     ParallelAttempts,
     /// The state keeps the CRL locations of bound cards.
     CardLocations,
+    /// The state keeps the ends of the signing CAs.
+    AuthorityEnds,
+    /// The inbox refuses an order for a next key of a credential that has one.
+    RivalsRefused,
 }
 
 impl Rule {
@@ -91,7 +95,12 @@ impl Rule {
             | Self::LastCrlNumbers
             | Self::PinnedCrlsFirst
             | Self::Past => 5,
-            Self::DefaultRefresh | Self::CrlMarks | Self::ParallelAttempts | Self::CardLocations => SIXTH,
+            Self::DefaultRefresh
+            | Self::CrlMarks
+            | Self::ParallelAttempts
+            | Self::CardLocations
+            | Self::AuthorityEnds
+            | Self::RivalsRefused => SIXTH,
             Self::ConsentAlways | Self::LostOrderCode | Self::RoutineEnds => {
                 // Strict clusters had these from their beginning.
                 if strictness(state)?.is_some() { STRICT } else { SIXTH }

@@ -10,8 +10,10 @@ use super::bindings::{self, BindingEvidence};
 use super::ceremony::orders::Kept;
 use super::ceremony::{ed25519, refreshes_due, rsa};
 use super::context::{ApplyAbort, Context};
+use super::credentials::Crls;
 use super::crl::sets::{self, AnnouncedSet};
 use super::crl::uploads::{self, Announced};
+use super::licences::TakenLicence;
 use super::old_rules::Rule;
 use super::reader::{Registry, encode, key, read, table};
 use super::records::{FacilityRecord, TerminalRecord};
@@ -126,7 +128,15 @@ pub(super) fn carry_out<S: StateStore>(
             credentials::enrol(state, context, id, enrolments)
         }
         OrderCommand::InstallCertificate { credential, certificate, intermediates } => {
-            credentials::install_certificate(state, context, *credential, certificate, intermediates)
+            let taken = TakenLicence::by(context.cluster, order);
+            credentials::install_certificate(
+                state,
+                context,
+                *credential,
+                (certificate, intermediates),
+                Crls::Fresh,
+                taken,
+            )
         }
         OrderCommand::BindAuthenticator { binding, certificate, intermediates, card_signature, bound_card } => {
             let evidence = BindingEvidence { binding, certificate, intermediates, card_signature };
@@ -165,9 +175,7 @@ pub(super) fn carry_out<S: StateStore>(
             rsa::generation::enqueue(state, context, order, *bits)
         }
         OrderCommand::CancelNextKey { credential, key } => next_keys::cancel(state, context, *credential, *key),
-        OrderCommand::SwitchKey { credential, key, certificate, intermediates } => {
-            switch::ordered(state, context, *credential, *key, (certificate, intermediates))
-        }
+        OrderCommand::SwitchKey { .. } => switch::ordered(state, context, order),
         // The history has it from the order itself.
         OrderCommand::Annotate { .. } => Ok(Applied::Done),
         OrderCommand::CloseSession { session } => sessions::close(state, *session),

@@ -7,7 +7,7 @@ use std::mem::swap;
 use warifu_pki::{Certificate, serial_digest};
 use warifu_protocol::renewal::{CredentialKeys, FormerKey, KeyHandle};
 use warifu_protocol::wire::Applied;
-use warifu_protocol::{Blob, CredentialChange, CredentialId, Order, OrderCommand, Origin, Refusal, Sha256, UnixMillis};
+use warifu_protocol::{CredentialChange, CredentialId, Order, OrderCommand, Origin, Refusal, Sha256, UnixMillis};
 use warifu_threshold::Suite;
 
 use super::backups::{is_backed_up, makes_points, recoverable_point};
@@ -15,6 +15,7 @@ use super::context::{ApplyAbort, Context};
 use super::credentials::Crls;
 use super::crl::holds;
 use super::key_reads::{KeyReads as _, indexed_handle};
+use super::licences::TakenLicence;
 use super::other_keys::{self, damaged};
 use super::reader::{Registry as _, encode, key, read, table};
 use super::records::CredentialRecord;
@@ -29,11 +30,9 @@ const RETIRED_AT_ONCE: usize = 256;
 pub(super) fn ordered<S: StateStore>(
     state: &mut Overlay<'_, S>,
     context: &Context<'_>,
-    id: CredentialId,
-    handle: KeyHandle,
-    chain: (&Blob, &[Blob]),
+    order: &Order,
 ) -> Result<Applied, ApplyAbort> {
-    let generated = switch(state, context, id, handle, chain, Crls::Fresh)?;
+    let generated = switch(state, context, order, Crls::Fresh)?;
     // It comes last, so that nobody waits for a backup with a certificate that will be refused.
     if !is_backed_up(state, generated)? {
         return Err(Refusal::NextKeyNotBackedUp.into());
@@ -48,21 +47,21 @@ pub(super) fn recovered<S: StateStore>(
     context: &Context<'_>,
     order: &Order,
 ) -> Result<Applied, ApplyAbort> {
-    let OrderCommand::SwitchKey { credential, key, certificate, intermediates } = &order.body.command else {
-        return Err(malformed("the order", "it is no switch").into());
-    };
-    switch(state, context, *credential, *key, (certificate, intermediates), Crls::OfPoint).map(|_| Applied::Done)
+    switch(state, context, order, Crls::OfPoint).map(|_| Applied::Done)
 }
 
 /// Puts the next key into use, and returns the log index of its generation.
 fn switch<S: StateStore>(
     state: &mut Overlay<'_, S>,
     context: &Context<'_>,
-    id: CredentialId,
-    handle: KeyHandle,
-    chain: (&Blob, &[Blob]),
+    order: &Order,
     crls: Crls,
 ) -> Result<u64, ApplyAbort> {
+    let OrderCommand::SwitchKey { credential: id, key: handle, ref certificate, ref intermediates } =
+        order.body.command
+    else {
+        return Err(malformed("the order", "it is no switch").into());
+    };
     let mut credential = credentials::existing(state, id)?;
     let mut keys = state.credential_keys(id)?;
     let next = next_keys::named(&keys, id, handle)?;
@@ -73,7 +72,8 @@ fn switch<S: StateStore>(
     trade_keys(&mut credential, &mut other);
     other_keys::insert(state, former.handle, &other);
     credentials::write_unversioned(state, handle, &credential)?;
-    credentials::install_under(state, context, id, chain, crls)?;
+    let taken = TakenLicence::by(context.cluster, order);
+    credentials::install_certificate(state, context, id, (certificate, intermediates), crls, taken)?;
 
     state.put(other_keys::retiring_key(&former), Vec::new());
     state.put(key(table::FORMER_SERIAL, &[serial.as_ref()]), encode(&former.handle));

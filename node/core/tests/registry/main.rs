@@ -2,6 +2,7 @@
 #![expect(clippy::unwrap_used, reason = "a test that cannot go on should stop where it is")]
 
 mod audit_queries;
+mod authority_ends;
 mod backups;
 mod bindings;
 mod ceremonies;
@@ -49,6 +50,7 @@ mod renaming;
 mod replacements;
 mod retention;
 mod roster;
+mod routine_keys;
 mod rsa_forged_state;
 mod rsa_refresh;
 mod rsa_refresh_faults;

@@ -4,7 +4,7 @@ use super::fact::Fact;
 use super::sources::Sources;
 use super::{Change, Description, cluster};
 use crate::language::{Text, text};
-use crate::{ClusterRecord, Conversion, KeyRule, KeyRules};
+use crate::{ClusterRecord, Conversion, KeyApprovers, KeyRule, KeyRules};
 
 pub(super) fn conversion(conversion: &Conversion, sources: &dyn Sources) -> Description {
     let Conversion { chain, unconsented, applicant_cas, administrators } = conversion;
@@ -95,7 +95,18 @@ impl KeyRules {
             "新しい RSA 鍵と次の鍵の既定の長さ：{bits} ビット",
             "key rule rsa_bits: new and next RSA keys have {bits} bits by default"
         );
-        KeyRule::ALL.into_iter().map(|rule| self.describe(rule)).chain([size]).collect()
+        let approvers = match self.approvers {
+            KeyApprovers::SecurityOfficers => text!(
+                "拠点が生成する鍵の承認：インポートを承認する担当者",
+                "key rule approvers: keys that the sites generate need the approvals of an import"
+            ),
+            KeyApprovers::Operators => text!(
+                "拠点が生成する鍵の承認：オペレーター 2 名でも可（ほかの加入者の資格を持つ証明書には、セキュリティ責任者も必要）",
+                "key rule approvers: two operators may approve keys that the sites generate, and a certificate with \
+                 another credential's licence needs security officers"
+            ),
+        };
+        KeyRule::ALL.into_iter().map(|rule| self.describe(rule)).chain([size, approvers]).collect()
     }
 
     /// Says what one rule allows or forbids.

@@ -54,6 +54,7 @@ pub(super) const fn japanese_class(class: CommandClass) -> &'static str {
         CommandClass::Repair => "ストアの交換",
         CommandClass::Roster => "構成情報の変更",
         CommandClass::Policy => "ポリシーの変更",
+        CommandClass::FirstKey => "最初の鍵の生成",
         CommandClass::NextKey => "次の鍵の生成",
         CommandClass::Anchors => "信頼する認証局の変更",
     }

@@ -233,6 +233,7 @@ fn item(number: usize) -> Item {
         missing: vec![ApprovalRule { role: OfficerRole::Operator, count: 1 }],
         consents_missing: 0,
         objections: Vec::new(),
+        other_roles: Vec::new(),
         obstacle: None,
         caveat: None,
         is_redraft: false,

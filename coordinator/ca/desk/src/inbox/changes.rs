@@ -262,7 +262,7 @@ impl Inbox {
             None => error,
         })?;
         for item in items.iter_mut().filter(|item| !matches!(item.state, InboxState::Done { .. })) {
-            item.caveat = caveats.remove(&item.digest);
+            item.caveat = caveats.remove(&item.digest).or_else(|| item.caveat.take());
         }
         for item in items.iter_mut().filter(|item| matches!(item.state, InboxState::Done { .. })) {
             if let Some(order) = &item.order {

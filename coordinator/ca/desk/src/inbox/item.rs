@@ -7,8 +7,8 @@ use warifu_core::registry::may_decline;
 use warifu_facts::applications::credentials_of;
 use warifu_pages::{Explain as _, Text, text};
 use warifu_protocol::{
-    ApprovalRule, ClusterRecord, CredentialId, InboxEntry, InboxState, Name, NodeId, Objection, OfficerEntry,
-    OrderCommand, OrderId, Posting, Reference, Sha256, UnixMillis, batch_of,
+    ApprovalRule, ClusterRecord, CommandClass, CredentialId, InboxEntry, InboxState, Name, NodeId, Objection,
+    OfficerEntry, OfficerRole, Order, OrderCommand, OrderId, Posting, Reference, Refusal, Sha256, UnixMillis, batch_of,
 };
 
 use super::Caveat;
@@ -38,6 +38,9 @@ pub struct Item {
     pub consented_by: Vec<NodeId>,
     /// The approvals that it still needs.
     pub missing: Vec<ApprovalRule>,
+    /// The roles of another group that may approve it instead.
+    #[serde(skip)]
+    pub other_roles: Vec<OfficerRole>,
     pub consents_missing: u8,
     /// The reasons of sites that declined to consent.
     pub objections: Vec<Objection>,
@@ -77,6 +80,7 @@ impl Item {
             approved_by: entry.approved_by,
             consented_by: Vec::new(),
             missing: Vec::new(),
+            other_roles: Vec::new(),
             consents_missing: 0,
             objections: entry.objections,
             obstacle: None,
@@ -103,6 +107,7 @@ impl Item {
                 (item.missing, item.consents_missing) =
                     (cluster.approvals_missing(&order), cluster.consents_missing(&order));
             }
+            item.note_other_approvers(cluster, &order);
             let is_switch = matches!(order.body.command, OrderCommand::SwitchKey { .. });
             if awaits_backup(&item.state) && !(is_switch && item.missing.is_empty()) {
                 item.state = InboxState::Waiting;
@@ -129,6 +134,21 @@ impl Item {
         Ok(item)
     }
 
+    /// Notes the officers who can complete the order, beside those whose approvals it lacks the fewest of.
+    fn note_other_approvers(&mut self, cluster: &ClusterRecord, order: &Order) {
+        let class = order.body.command.class();
+        if !self.missing.is_empty() {
+            let groups = cluster.approving_groups(class).into_iter();
+            let roles = groups.flat_map(|group| cluster.missing_of(order, group)).map(|rule| rule.role);
+            self.other_roles = roles.filter(|role| self.missing.iter().all(|rule| rule.role != *role)).collect();
+        } else if class == CommandClass::InstallCertificate
+            && self.state == (InboxState::Blocked { reason: Refusal::LicenceTaken.to_string() })
+        {
+            self.missing = cluster.missing_of(order, cluster.taken_licence_approvals());
+            (self.state, self.caveat) = (InboxState::Waiting, Some(Caveat::LicenceTaken));
+        }
+    }
+
     #[must_use]
     pub fn command(&self) -> Option<&OrderCommand> {
         self.order.as_ref().map(|order| &order.0.body.command)
@@ -144,7 +164,7 @@ impl Item {
     #[must_use]
     pub fn may_approve(&self, officer: &OfficerEntry) -> bool {
         self.state == InboxState::Waiting
-            && self.missing.iter().any(|rule| rule.role == officer.role)
+            && (self.missing.iter().any(|rule| rule.role == officer.role) || self.other_roles.contains(&officer.role))
             && !self.approved_by.contains(&officer.id)
     }
 

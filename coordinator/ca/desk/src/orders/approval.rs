@@ -6,7 +6,7 @@ use warifu_client::keys::OfficerKey;
 use warifu_core::{describe, officer_reserve};
 use warifu_pages::Text;
 use warifu_pki::Certificate;
-use warifu_protocol::{Approval, Blob, ClusterRecord, OfficerRole, OrderCommand, Refusal, Sha256};
+use warifu_protocol::{Blob, ClusterRecord, OfficerRole, OrderCommand, Refusal, Sha256};
 
 use super::conversion;
 use super::departures::departures;
@@ -81,7 +81,7 @@ impl Desk {
 
     /// Counts the officers whom the policy requires for an order.
     pub(crate) fn approvals_needed(&self, order: &OrderFile) -> usize {
-        self.cluster.policy.rules_for(order.0.body.command.class()).iter().map(|rule| usize::from(rule.count)).sum()
+        self.cluster.usual_approvals(order.0.body.command.class()).iter().map(|rule| usize::from(rule.count)).sum()
     }
 
     pub(crate) fn is_complete(&self, order: &OrderFile) -> bool {
@@ -152,8 +152,8 @@ fn check_officer(cluster: &ClusterRecord, key: &OfficerKey, order: &OrderFile) -
         return Err(OrderError::OfficerUnknown { officer: own.id.clone() });
     };
     let class = order.0.body.command.class();
-    match cluster.policy.rules_for(class).first() {
-        Some(first) if !cluster.role_approves(officer.role, class) => {
+    match cluster.usual_approvals(class).first() {
+        Some(first) if !cluster.takes_approval_by(officer.role, class) => {
             Err(OrderError::OfficerRole { officer: officer.id.clone(), role: officer.role, needed: first.role })
         }
         Some(_) | None => Ok(()),
@@ -164,13 +164,8 @@ fn check_officer(cluster: &ClusterRecord, key: &OfficerKey, order: &OrderFile) -
 #[must_use]
 pub fn approvals_text(cluster: &ClusterRecord, order: &OrderFile) -> String {
     let class = order.0.body.command.class();
-    let of_role = |role: OfficerRole| {
-        let approved = |approval: &&Approval| {
-            cluster.officer(&approval.officer).is_some_and(|officer| cluster.counted_role(officer.role, class) == role)
-        };
-        order.0.approvals.iter().filter(approved).count()
-    };
-    let rules = cluster.policy.rules_for(class);
+    let of_role = |role| cluster.approvals_by(&order.0, class, role);
+    let rules = cluster.nearest_group(&order.0, class);
     let parts =
         rules.iter().map(|rule| format!("{} of {} approvals (role: {})", of_role(rule.role), rule.count, rule.role));
     parts.collect::<Vec<_>>().join(" and ")

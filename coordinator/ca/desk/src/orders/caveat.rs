@@ -19,13 +19,18 @@ pub enum Caveat {
     /// A resumption was applied, but something else still stops her, or her state is unknown.
     #[error("the resumption was applied, but {}: {}", if *kind == ErrorKind::Refused { "she still CANNOT SIGN" } else { "it is NOT KNOWN whether she can sign" }, reason.en)]
     CannotSign { reason: Text, kind: ErrorKind },
+    /// A certificate waits for the security officers.
+    #[error(
+        "ANOTHER CREDENTIAL has or had this certificate's licence: search for its number, and approve only if the holder is to have a second one"
+    )]
+    LicenceTaken,
 }
 
 impl Caveat {
     #[must_use]
     pub const fn kind(&self) -> ErrorKind {
         match self {
-            Self::Suspended => ErrorKind::Refused,
+            Self::Suspended | Self::LicenceTaken => ErrorKind::Refused,
             Self::NotSuspended { kind, .. } | Self::CannotSign { kind, .. } => *kind,
             Self::ConversionUnfinished => ErrorKind::Unknown,
         }
@@ -46,6 +51,9 @@ impl Explain for Caveat {
             }
             Self::NotSuspended { reason, .. } => {
                 format!("永久停止しておらず、一時停止も確認できていません。{}", reason.ja)
+            }
+            Self::LicenceTaken => {
+                "この証明書の資格は、ほかの加入者が現在または過去に使っています。登録番号で検索し、再登録が正当な場合にだけ承認してください。".to_owned()
             }
             Self::ConversionUnfinished => ConversionFault::Unfinished.japanese(),
             Self::CannotSign { reason, kind: ErrorKind::Refused } => {

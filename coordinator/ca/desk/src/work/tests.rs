@@ -69,6 +69,7 @@ fn keys(holders: u8) -> Item {
         consented_by: Vec::new(),
         consents_missing: 0,
         objections: Vec::new(),
+        other_roles: Vec::new(),
         obstacle: None,
         caveat: None,
     }

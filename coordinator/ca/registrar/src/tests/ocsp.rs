@@ -126,7 +126,7 @@ async fn a_bad_answer_is_neither_a_yes_nor_a_refusal() {
 async fn only_a_newer_answer_ends_a_hold_and_none_ends_a_revocation() {
     let asking = Asking::new().await;
     for (status, age, is_revoked) in
-        [(Held, 4, true), (Good, 5, true), (Good, 3, false), (Revoked, 6, true), (Good, 0, true)]
+        [(Held, 4, true), (Good, 4, true), (Good, 5, true), (Good, 3, false), (Revoked, 6, true), (Good, 0, true)]
     {
         asking.says(status, NOW.minus(age * HOUR));
         assert_eq!(asking.is_revoked(NOW).await, is_revoked, "{status:?}, {age} h old");

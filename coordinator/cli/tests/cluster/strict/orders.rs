@@ -103,7 +103,7 @@ async fn change_the_rules(run: &Running) -> anyhow::Result<()> {
     until_all_applied(&run.cluster).await?;
     ensure_eq!(
         run.json("policy show")?["key_rules"],
-        json!({"imports": false, "dealers": false, "ed25519": true, "rsa_bits": 3072})
+        json!({"imports": false, "dealers": false, "ed25519": true, "rsa_bits": 3072, "approvers": "security-officers"})
     );
     toml::from_str::<toml::Table>(&run.ends(0, "policy show")?.out)?;
     run.ends(1, "credential import --rsa-key unread.pem")?.err_has("key rule `imports`")?;

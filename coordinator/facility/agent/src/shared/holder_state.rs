@@ -206,7 +206,10 @@ impl HolderState {
     /// Stores new details of the signer.
     pub(crate) fn remember(&self, signer: Signer, certificate: &warifu_pki::Certificate) {
         let mut details = self.signer.details();
-        details.certificate_ends = Some(certificate.not_after());
+        // The login knew the ends of her CAs too, so only a renewal replaces its date.
+        if details.certificate.replace(certificate.hash()) != Some(certificate.hash()) {
+            details.certificate_ends = Some(certificate.not_after());
+        }
         if let Err(error) = self.signer.store(signer.with_certificate(certificate), details) {
             let error = warifu_client::error::chain(&error);
             tracing::warn!(holder = %self.config.name, error, "cannot store the holder's credential");

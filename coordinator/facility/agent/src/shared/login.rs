@@ -14,10 +14,11 @@ use warifu_client::keys::{KeyKind, LocalKey};
 use warifu_client::terminal::{
     LoginTerms, SessionSecret, TerminalError, check_clock, clock_ahead, countersign, open_session,
 };
+use warifu_protocol::canonical::sha256;
 use warifu_protocol::directory::CARD_NOTICE_MILLIS;
 use warifu_protocol::limits::HOUR_MILLIS;
 use warifu_protocol::request_id::RequestId;
-use warifu_protocol::{Blob, CredentialId, Name, Policy, Statement, UnixMillis};
+use warifu_protocol::{Blob, CertificateHash, CredentialId, Name, Policy, Statement, UnixMillis};
 
 use crate::shared::cards::{card_end, card_hash, pin_for, read_card};
 use crate::shared::config::HolderConfig;
@@ -153,6 +154,12 @@ impl Agent {
         block_in_place(|| probe(&self.config.state, ROOM_BYTES)).map_err(|error| self.disk_failed(&error))?;
         let details = SignerDetails {
             certificate_ends: found.certificate_ends,
+            certificate: found
+                .certificates
+                .iter()
+                .flatten()
+                .next()
+                .map(|own| CertificateHash::new(sha256(own.as_slice()))),
             waiting_cards: found.waiting_cards.clone(),
             card_ends: card_end(card.card_certificate.as_slice()),
             handover_ends: self.handover_end(signer.credential, &card.card_certificate).await,

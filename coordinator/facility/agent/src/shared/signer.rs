@@ -66,7 +66,9 @@ impl Signer {
 /// What the last login told about a signer.
 #[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
 pub(crate) struct SignerDetails {
+    /// The earliest end on the path of `certificate`.
     pub(crate) certificate_ends: Option<UnixMillis>,
+    pub(crate) certificate: Option<CertificateHash>,
     pub(crate) card_ends: Option<UnixMillis>,
     /// The end of that card's handover code, if the nodes have confirmed one.
     pub(crate) handover_ends: Option<UnixMillis>,

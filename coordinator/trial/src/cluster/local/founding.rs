@@ -140,9 +140,11 @@ fn setup_file(
     lines.extend(CLIENTS.map(|(name, role, facilities)| {
         format!("clients.{name} = {{ role = '{}', facilities = {facilities:?} }}", role.word())
     }));
-    let rules = options.key_rules.unwrap_or_default();
-    lines.extend(KeyRule::ALL.map(|rule| format!("key_rules.{rule} = {}", rules.allows(rule))));
-    lines.push(format!("key_rules.rsa_bits = {}", rules.rsa_bits));
+    if let Some(rules) = options.key_rules {
+        lines.extend(KeyRule::ALL.map(|rule| format!("key_rules.{rule} = {}", rules.allows(rule))));
+        lines.push(format!("key_rules.rsa_bits = {}", rules.rsa_bits));
+        lines.push(format!("key_rules.approvers = '{}'", rules.approvers));
+    }
     lines.push(toml::to_string(&BTreeMap::from([("policy", &options.policy)])).expect("a policy is TOML in a genesis"));
     lines.join("\n")
 }

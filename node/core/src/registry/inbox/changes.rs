@@ -8,9 +8,10 @@ use warifu_protocol::{
 };
 
 use super::entries::{self, new_entry};
-use super::{new_keys, redrafts};
+use super::{new_keys, redrafts, rivals};
 use crate::registry::context::{ApplyAbort, Context};
 use crate::registry::nodes::check_signature;
+use crate::registry::old_rules::Rule;
 use crate::registry::orders::{check_not_lost, check_time};
 use crate::registry::reader::{Registry as _, encode};
 use crate::registry::refusals::{check_count, too_large};
@@ -92,6 +93,11 @@ fn post<S: StateStore>(state: &mut Overlay<'_, S>, context: &Context<'_>, postin
     }
     if matches!(order.body.command, OrderCommand::DealNewKeys { .. }) {
         return Err(refused("a dealer submits a dealing directly".to_owned()));
+    }
+    if Rule::RivalsRefused.holds(&*state)?
+        && let Some(credential) = rivals::served_by_rival(&*state, &order.body.command, context.now)?
+    {
+        return Err(Refusal::NextKeyExists { credential }.into());
     }
     if encode(&order.body).len() > INBOX_ORDER_BYTES_MAX {
         return Err(refused(format!("an order has more than {INBOX_ORDER_BYTES_MAX} bytes; split it")));

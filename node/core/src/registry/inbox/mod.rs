@@ -5,6 +5,7 @@ mod entries;
 mod new_keys;
 mod reads;
 mod redrafts;
+mod rivals;
 
 pub use changes::may_decline;
 pub(super) use changes::{apply, note_applied, note_consented};

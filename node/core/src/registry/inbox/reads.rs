@@ -9,7 +9,7 @@ use warifu_protocol::{
     OrderCommand, Refusal, Sha256, UnixMillis,
 };
 
-use super::{entries, new_keys};
+use super::{entries, new_keys, rivals};
 use crate::registry::apply::{ApplyError, apply};
 use crate::registry::old_rules::log_version;
 use crate::registry::reader::{Registry as _, encode, table};
@@ -143,6 +143,9 @@ fn current<S: StateStore>(
         // An order for a later version follows one that has not been applied yet.
         entry.state = if written < current && !body.command.is_stopping() {
             InboxState::Outdated { written, current }
+        } else if let Some(credential) = rivals::served_by_rival(state, &body.command, entry.posted_at)? {
+            let current = state.credential(credential)?.map_or(current, |record| record.version);
+            InboxState::Outdated { written: body.object_version, current }
         } else if !is_flagged_complete || !cluster.is_complete(order) {
             InboxState::Waiting
         } else if body.command.needs_files() {

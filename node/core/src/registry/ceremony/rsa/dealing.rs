@@ -13,16 +13,18 @@ use warifu_protocol::{
 };
 use warifu_threshold::rsa::{KeyOrder, KeyState, Members, PublicKey, SiteSet};
 
+use crate::registry::cards;
 use crate::registry::ceremony::orders::Kept;
 use crate::registry::ceremony::{ed25519, orders};
 use crate::registry::context::{ApplyAbort, Context, verdict_of};
+use crate::registry::credentials::{self, Crls};
+use crate::registry::licences::TakenLicence;
 use crate::registry::nodes::check_signature;
 use crate::registry::old_rules::Rule;
 use crate::registry::reader::{Registry, encode, key, table};
 use crate::registry::records::{CredentialKey, DealingKey, DealingRecord, EpochMade};
 use crate::registry::refusals::{check_ascending, check_count, check_participant, malformed, too_large};
 use crate::registry::store::{Overlay, StateStore, StateStoreError};
-use crate::registry::{cards, credentials};
 use warifu_pki::{Certificate, check_signing_certificate};
 use warifu_protocol::printable::error_chain;
 
@@ -205,7 +207,16 @@ pub(in crate::registry) fn tested<S: StateStore>(
         let intermediates = std::mem::take(&mut dealing_key.intermediates);
         // The certificate was valid when the dealing began. If it is refused now, the key stays and an operator can
         // install another.
-        _ = verdict_of(credentials::install_certificate(state, context, id, &certificate, &intermediates))?;
+        let chain = (&certificate, intermediates.as_slice());
+        // It was in the order for the import, whose officers approve taken licences too.
+        _ = verdict_of(credentials::install_certificate(
+            state,
+            context,
+            id,
+            chain,
+            Crls::Fresh,
+            TakenLicence::Approved,
+        ))?;
     }
     dealing_key.in_use = true;
     write_key(state, tested.order, id, &dealing_key);
