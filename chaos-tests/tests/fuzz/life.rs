@@ -118,7 +118,16 @@ pub(crate) fn live(trial: &mut Trial) -> anyhow::Result<Life> {
     revise(trial)?;
     let answer = super::ocsp::change_source(trial, &card.certificate)?;
     let session = open(trial, doctor, &desk, &mut card, Some(answer))?;
+    name_members(trial)?;
     Ok(Life { doctor, key, card: card.certificate, session, import, being_dealt })
+}
+
+fn name_members(trial: &mut Trial) -> anyhow::Result<()> {
+    let id = *trial.site_ids().first().context("a site")?;
+    let sites = vec![warifu_protocol::SiteName { id, name: "大阪".parse()? }];
+    trial
+        .order(OrderCommand::SetRosterNames { names: warifu_protocol::RosterNames { officers: Vec::new(), sites } })?;
+    Ok(())
 }
 
 fn upgrade(trial: &mut Trial) -> anyhow::Result<()> {

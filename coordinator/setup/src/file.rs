@@ -12,7 +12,8 @@ use warifu_coordinator::config::ClientRole;
 use warifu_desk::genesis::AnchorArgument;
 use warifu_protocol::card_status::StatusSource;
 use warifu_protocol::{
-    AnchorEntry, AnchorKind, GenesisDocument, KeyApprovers, KeyRules, Name, NodeId, OfficerRole, Policy, RsaBits,
+    AnchorEntry, AnchorKind, GenesisDocument, KeyApprovers, KeyRules, Name, NodeId, OfficerRole, Policy, RosterNames,
+    RsaBits,
 };
 
 use crate::address::Address;
@@ -69,6 +70,8 @@ pub struct Setup {
     pub sites: BTreeMap<NodeId, Machine>,
     pub coordinators: BTreeMap<Name, Machine>,
     pub officers: BTreeMap<Name, OfficerRole>,
+    #[serde(default)]
+    pub(crate) names: RosterNames,
     #[serde(default)]
     pub clients: BTreeMap<Name, Client>,
     #[serde(default)]

@@ -28,6 +28,7 @@ pub(crate) fn draft(setup: &Setup, entries: Entries) -> Result<GenesisDocument, 
         anchors: setup.anchors.clone(),
         key_rules: Some(setup.key_rules()),
         status_sources: setup.sources.clone(),
+        names: setup.names.clone(),
     };
     genesis.check().map_err(|error| setup.explain(&error))?;
     Ok(GenesisDocument { genesis, signatures: Vec::new() })
@@ -105,6 +106,7 @@ fn difference(found: &GenesisBody, setup: &Setup, entries: &Entries) -> Option<&
             agree(&found.coordinators, &planned.coordinators, &entries.coordinators, |one| one.id.clone()),
         ),
         ("officers", agree(&found.officers, &planned.officers, &entries.officers, |one| (one.id.clone(), one.role))),
+        ("names", found.names == setup.names),
         ("cas", found.anchors == setup.anchors && found.status_sources == setup.sources),
         ("policy", with_interval(&found.policy) == with_interval(&setup.policy.effective(found.is_strict()))),
     ];

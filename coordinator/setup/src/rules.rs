@@ -294,6 +294,7 @@ impl Setup {
             GenesisError::Liars { liars, .. } => {
                 self.refuse("liars", format!("{liars} is not below the threshold, {t}"), "lower it, or remove it")
             }
+            GenesisError::Names(problem) => self.refuse("names", problem.to_string(), "correct that line"),
             GenesisError::Missing { .. } => {
                 let field = if self.coordinators.is_empty() { "coordinators" } else { "cas" };
                 self.refuse(field, error.to_string(), "add one")

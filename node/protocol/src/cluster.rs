@@ -12,7 +12,7 @@ use crate::wire::ObjectRef;
 use crate::{
     AnchorEntry, ClusterId, CommandClass, Consent, CoordinatorEntry, Genesis, Name, NodeEntry, NodeId, NodeSigned,
     ObjectVersion, OfficerEntry, Order, OrderBody, OrderCommand, OrderId, Policy, PublicKey, Refusal, RosterChain,
-    SpkiHash, Strictness, Threshold,
+    RosterNames, SpkiHash, Strictness, Threshold,
 };
 
 /// Nodes, coordinators, officers, policy and pinned CAs, each part with its version; the genesis is version 1 of each.
@@ -45,6 +45,9 @@ pub struct ClusterRecord {
     /// The pinned CAs that do not sign their own CRLs. It is stored beside the record too.
     #[serde(skip)]
     pub status_sources: Vec<StatusSource>,
+    /// The names of officers and sites. They are stored beside the record too.
+    #[serde(skip)]
+    pub names: RosterNames,
 }
 
 /// A node's keys that count no more.
@@ -79,6 +82,7 @@ impl ClusterRecord {
             retired: Vec::new(),
             strict: body.key_rules.map(|key_rules| Strictness { since: 0, key_rules }),
             status_sources: body.status_sources.clone(),
+            names: body.names.clone(),
         }
     }
 
@@ -216,6 +220,7 @@ impl ClusterRecord {
                 revised.nodes.sort_by_key(|node| node.id);
                 revised.coordinators.clone_from(coordinators);
                 revised.officers.clone_from(officers);
+                revised.forget_former_names();
                 revised.roster_version.0 += 1;
                 revised.check().map_err(|error| Refusal::RosterRefused { reason: error.to_string() })?;
                 self.check_steps(&revised)?;
@@ -225,6 +230,13 @@ impl ClusterRecord {
                     }
                 }
                 revised.check_retired()?;
+            }
+            OrderCommand::SetRosterNames { names } => {
+                names
+                    .check(&self.nodes, &self.officers)
+                    .map_err(|error| Refusal::RosterRefused { reason: error.to_string() })?;
+                revised.names.clone_from(names);
+                revised.policy_version.0 += 1;
             }
             OrderCommand::SetMinorityThreshold { allowed } => {
                 revised.minority_threshold = *allowed;

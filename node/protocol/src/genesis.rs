@@ -5,9 +5,10 @@ use std::collections::BTreeSet;
 use serde::{Deserialize, Serialize};
 
 use crate::canonical::{TAG_GENESIS, json_message, sha256};
+use crate::roster::has_assessor;
 use crate::{
     AnchorEntry, Blob, ClusterId, CoordinatorEntry, KeyRules, Name, NodeEntry, NodeId, OfficerEntry, Policy,
-    PolicyError, PublicKey, Threshold, UnixMillis,
+    PolicyError, PublicKey, RosterNames, RosterNamesError, Threshold, UnixMillis,
 };
 
 /// The format of every new genesis: a [strict cluster](crate::strict) whose log begins at version 6.
@@ -50,6 +51,9 @@ pub struct GenesisBody {
     /// The pinned CAs that do not sign their own CRLs.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub status_sources: Vec<crate::card_status::StatusSource>,
+    /// The names of officers and sites.
+    #[serde(default, skip_serializing_if = "RosterNames::is_empty")]
+    pub names: RosterNames,
 }
 
 /// One officer's signature over the body.
@@ -113,6 +117,10 @@ pub enum GenesisError {
     RulesInOldFormat,
     #[error("only a genesis of format {FORMAT} can have `status_sources`; draft the genesis again")]
     SourcesInOldFormat,
+    #[error("only a genesis of format {FORMAT} can have `names` or an assessor; draft the genesis again")]
+    NamesInOldFormat,
+    #[error(transparent)]
+    Names(#[from] RosterNamesError),
     #[error("only a strict cluster can pin the CAs of applicants; leave them out, or make the cluster strict")]
     ApplicantCaInLegacy,
     /// n or t out of range.
@@ -206,6 +214,10 @@ impl GenesisBody {
         if self.format < FORMAT && !self.status_sources.is_empty() {
             return Err(GenesisError::SourcesInOldFormat);
         }
+        if self.format < FORMAT && (!self.names.is_empty() || has_assessor(&self.officers)) {
+            return Err(GenesisError::NamesInOldFormat);
+        }
+        self.names.check(&self.nodes, &self.officers)?;
         Agreement {
             is_strict: self.is_strict(),
             threshold: self.threshold,

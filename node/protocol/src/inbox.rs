@@ -16,7 +16,7 @@ use crate::canonical::{
 };
 use crate::{
     Approval, Blob, ClusterId, ClusterRecord, Consent, CredentialId, Name, NodeId, NodeSigned, NodeStatement, Note,
-    ObjectVersion, OfficerEntry, OfficerRole, Order, OrderCommand, OrderId, Reference, Refusal, Sha256, UnixMillis,
+    ObjectVersion, OfficerEntry, Order, OrderCommand, OrderId, Reference, Refusal, Sha256, UnixMillis,
 };
 
 /// A change to the inbox. Each list has 1 to [`crate::limits::INBOX_COMMAND_ORDERS_MAX`] orders.
@@ -286,8 +286,9 @@ impl ClusterRecord {
     pub fn verify_officer(&self, by: &OfficerSignature, message: &[u8]) -> Result<&OfficerEntry, Refusal> {
         let id = &by.officer;
         let officer = self.officer(id).ok_or_else(|| Refusal::OfficerUnknown { officer: id.clone() })?;
-        if officer.role == OfficerRole::Auditor {
-            return Err(Refusal::InboxRefused { reason: format!("officer {id} is an auditor, who may only read") });
+        if officer.role.only_reads() {
+            let reason = format!("officer {id} is an {}, who may only read", officer.role);
+            return Err(Refusal::InboxRefused { reason });
         }
         if self.only_loads_crls(officer.role) {
             let reason = format!("officer {id} is an administrator, who may only load CRLs");

@@ -54,6 +54,7 @@ pub mod request;
 pub mod request_id;
 pub mod retention;
 pub mod roster;
+mod roster_names;
 pub mod rsa_refresh;
 #[cfg(feature = "schema")]
 mod schema;
@@ -103,6 +104,7 @@ pub use repair::*;
 pub use request::{DocumentId, ParseDocumentIdError, Request, SignedRequest, VerifiedHeads};
 pub use retention::{ArchiveStatus, Period, Retention, RetentionOrder, RetentionRule};
 pub use roster::*;
+pub use roster_names::{OfficerName, RosterNames, RosterNamesError, SiteName};
 pub use rsa_refresh::*;
 pub use session::{
     CardClosing, OpenSession, Purpose, SessionClosing, SessionEnquiry, SessionOpening, SignedEnquiry, Statement,

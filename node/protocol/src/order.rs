@@ -299,6 +299,8 @@ pub enum OrderCommand {
         /// The roster's present version. A recovery raises it, so the order cannot be used after a later one.
         roster: ObjectVersion,
     },
+    /// Replaces the names of all officers and sites. Since version 6.
+    SetRosterNames { names: crate::RosterNames },
 }
 
 /// A bound card's approval of an additional card.

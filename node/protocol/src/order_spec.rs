@@ -204,9 +204,14 @@ impl OrderCommand {
             Self::AcceptAnswers { .. } => {
                 spec(Kind::AnswersAccepted, 6, CommandClass::UpdateCrl, Unversioned, Superseded)
             }
-            Self::UpdateRoster { .. } => {
+            Self::UpdateRoster { officers, .. } => {
+                let since = if crate::roster::has_assessor(officers) { 6 } else { first };
                 let object = OrderObject::Existing(ObjectRef::Roster);
-                spec(Kind::RosterUpdated, first, CommandClass::Roster, object, Chained)
+                spec(Kind::RosterUpdated, since, CommandClass::Roster, object, Chained)
+            }
+            // A new version of the roster would outdate the orders for keys, and restart their generation.
+            Self::SetRosterNames { .. } => {
+                spec(Kind::RosterNamesSet, 6, CommandClass::Roster, OrderObject::Existing(ObjectRef::Policy), Chained)
             }
             Self::ReplaceStore { .. } => {
                 let object = OrderObject::Existing(ObjectRef::Roster);

@@ -269,6 +269,8 @@ pub enum PolicyError {
         /// Default number.
         minimum: u8,
     },
+    #[error("an assessor approves no orders; name another role for {class:?}")]
+    Assessor { class: CommandClass },
     /// An approval row that the named officers can never satisfy.
     #[error("{class:?} needs {needed} officers with the role {role}, but only {present} are named")]
     ApprovalsUnreachable {
@@ -364,6 +366,9 @@ impl Policy {
             let minimum = class.default_approvals().count;
             if self.approvals_for(class).count < minimum {
                 return Err(PolicyError::ApprovalsTooFew { class, minimum });
+            }
+            if self.approvals_for(class).role == OfficerRole::Assessor {
+                return Err(PolicyError::Assessor { class });
             }
             for rule in self.rules_for(class) {
                 let present = officers.iter().filter(|officer| officer.role == rule.role).count();

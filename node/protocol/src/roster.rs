@@ -46,6 +46,21 @@ pub enum OfficerRole {
     Operator,
     /// Has read access only.
     Auditor,
+    /// Signs reports, and reads no audit log. Since version 6.
+    Assessor,
+}
+
+impl OfficerRole {
+    /// Returns true if the role posts, declines and deals no order.
+    #[must_use]
+    pub const fn only_reads(self) -> bool {
+        matches!(self, Self::Auditor | Self::Assessor)
+    }
+}
+
+/// Returns true if a program of version 5 cannot read these officers.
+pub(crate) fn has_assessor(officers: &[OfficerEntry]) -> bool {
+    officers.iter().any(|officer| officer.role == OfficerRole::Assessor)
 }
 
 impl std::fmt::Display for OfficerRole {
@@ -55,6 +70,7 @@ impl std::fmt::Display for OfficerRole {
             Self::Administrator => "administrator",
             Self::Operator => "operator",
             Self::Auditor => "auditor",
+            Self::Assessor => "assessor",
         })
     }
 }

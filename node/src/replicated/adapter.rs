@@ -56,7 +56,7 @@ use crate::replicated::raft;
 /// The kind of a node's start.
 const NODE_STARTED: &str = "node-started";
 /// Kinds of commands that may change the cluster record, the voters or the log's version.
-const CHANGES_CLUSTER: [&str; 9] = [
+const CHANGES_CLUSTER: [&str; 10] = [
     "policy-updated",
     "anchors-updated",
     "roster-updated",
@@ -65,6 +65,7 @@ const CHANGES_CLUSTER: [&str; 9] = [
     "made-strict",
     "key-rules-set",
     "status-sources-set",
+    "roster-names-set",
     NODE_STARTED,
 ];
 

@@ -39,6 +39,7 @@ impl Officers {
             format: FORMAT,
             key_rules: Some(KeyRules::ALLOW_ALL),
             status_sources: Vec::new(),
+            names: warifu_protocol::RosterNames::default(),
             name: name("trial"),
             created: NOW,
             threshold: Threshold(3),

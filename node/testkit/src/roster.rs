@@ -69,5 +69,6 @@ pub fn cluster_record(cluster: ClusterId) -> ClusterRecord {
         retired: Vec::new(),
         strict: None,
         status_sources: Vec::new(),
+        names: warifu_protocol::RosterNames::default(),
     }
 }

@@ -9,7 +9,7 @@ use warifu_protocol::stop_reason::{CredentialStop, LeakedKey, OrderedReason};
 use warifu_protocol::{
     AnchorEntry, AnchorKind, ApprovalRule, Binding, Blob, BoundCardApproval, Challenge, CommandClass, Conversion,
     CrlSet, Enrolment, KeyApprovers, KeyMaking, KeyRules, OfficerRole, OrderBody, OrderCommand, OrderId, Period,
-    Policy, RetentionOrder, RetentionRule, RosterChain, SessionId, Sha256, TerminalId,
+    Policy, RetentionOrder, RetentionRule, RosterChain, RosterNames, SessionId, Sha256, SiteName, TerminalId,
 };
 use warifu_testkit::{DAY, DESK, Dice, name, node};
 
@@ -42,7 +42,7 @@ kinds! {
     BindWithNotice, SuspendBinding, ResumeBinding, Refresh, Destroy, RefreshAll, Import, Rename, Annotate, DealKeys,
     SetMinorityThreshold, UpdateCrls, Retention, NewRsaKeys, DealNewKeys, EndFacility, RecordNames, AnnotateAll,
     GenerateRsaKeys, MakeStrict, SetKeyRules, GenerateNextKeys, CancelNextKey, SwitchKey, BindByHandover,
-    StopWithReason, WithdrawMark, SetStatusSources, AcceptAnswers,
+    StopWithReason, WithdrawMark, SetStatusSources, AcceptAnswers, SetRosterNames,
 }
 
 /// An order without signatures, and the CRL that follows it.
@@ -182,6 +182,10 @@ impl Cluster {
             }
             Kind::SetStatusSources => OrderCommand::SetStatusSources { sources: vec![CAST.card_ca.ocsp_source()] },
             Kind::AcceptAnswers => self.acceptance(self.now.minus(DAY)),
+            Kind::SetRosterNames => {
+                let sites = vec![SiteName { id: node(1), name: "another site".parse()? }];
+                OrderCommand::SetRosterNames { names: RosterNames { sites, ..RosterNames::default() } }
+            }
             Kind::SetMinorityThreshold => OrderCommand::SetMinorityThreshold { allowed: true },
             Kind::UpdateRoster => {
                 let mut nodes = roster.nodes.clone();

@@ -11,13 +11,14 @@ use super::table::{Count, Member, row};
 use super::*;
 
 /// The rows that no core decides: they need another organisation, a site's own disk, or silence.
-const OUTSIDE_THE_CORES: [(&str, &str); 8] = [
+const OUTSIDE_THE_CORES: [(&str, &str); 9] = [
     ("sign as a holder", "her revoked card and its PIN, and an OCSP responder's key †"),
     ("sign as a holder", "the CA, or a registrar whose CSRs the CA certifies unchecked †"),
     ("learn a key", "whoever had an imported or dealt key, or controls the machine that split it †"),
     ("erase evidence", "the t sites that made a signature †"),
     ("stop the service", "the CRL key †"),
     ("stop the service", "an OCSP responder's key †"),
+    ("stop the service", "a registrar whose revocations the CA carries out unchecked †"),
     ("stop the service", "all coordinators, the network, or n − t + 1 sites †"),
     ("stop the service", "half of the sites †"),
 ];

@@ -22,7 +22,7 @@ pub const NAME_CHARACTERS_MAX: usize = 200;
 #[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Answers {
-    /// The signer's own statement of whom they sign for.
+    /// The signer's organization in the roster, or else her own statement of it.
     #[serde(default)]
     pub organization: String,
     /// The answers, by the id of their criterion.
@@ -173,7 +173,8 @@ pub fn answers_template(party: Party, report: &Report) -> String {
             "# Set each answer to confirmed or denied, and give your grounds in its statement.",
             "# To comment on another criterion, add a table like these with answer = \"noted\".",
             "",
-            "# 組織名 / The organization that you sign for",
+            "# 組織名。構成情報にあなたの所属がある場合は、空のままにします。",
+            "# The organization that you sign for. Leave it empty if the roster has yours.",
             "organization = \"\"",
         ]
         .map(str::to_owned),

@@ -62,8 +62,10 @@ pub enum ChainError {
     NoPlaceForMeeting,
     #[error("officer {officer} was not in the roster when the report was prepared")]
     OfficerUnknown { officer: Name },
-    #[error("officer {officer} has the role {role}; only auditors and security officers sign reports")]
+    #[error("officer {officer} has the role {role}; only auditors, assessors and security officers sign reports")]
     OfficerRole { officer: Name, role: OfficerRole },
+    #[error("by the roster, officer {officer} signs for {organization:?}; leave `organization` empty in the answers")]
+    OtherOrganization { officer: Name, organization: String },
     #[error("the roster has another key for officer {officer}; use the key that belongs to this cluster")]
     OtherKey { officer: Name },
     #[error("officer {officer} signed for the {earlier}; another officer must sign for the {party}")]

@@ -123,6 +123,8 @@ impl SignedReport {
         }
         signed.report.facts.cluster.strict = signed.report.facts.strict_roster().map(|strict| strict.strictness);
         signed.report.facts.cluster.status_sources = signed.report.facts.status_sources().to_vec();
+        signed.report.facts.cluster.names =
+            signed.report.facts.supplement.as_ref().map(|more| more.names.clone()).unwrap_or_default();
         Ok(signed)
     }
 }

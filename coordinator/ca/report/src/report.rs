@@ -86,6 +86,22 @@ impl Report {
         self.criteria.iter().filter(move |one| has_place && party.may_accept(one.part) && one.has(Outcome::Failed))
     }
 
+    /// Returns the organization that the roster gives an officer. Without one, she states her own.
+    #[must_use]
+    pub fn organization_of(&self, officer: &Name) -> Option<&str> {
+        self.facts.cluster.names.officer(officer).map(|named| named.organization.as_str())
+    }
+
+    fn check_answers(&self, party: Party, officer: &Name, answers: &Answers) -> Result<(), ChainError> {
+        if let Some(organization) = self.organization_of(officer).filter(|known| *known != answers.organization) {
+            return Err(ChainError::OtherOrganization {
+                officer: officer.clone(),
+                organization: organization.to_owned(),
+            });
+        }
+        Ok(answers.check(party, self)?)
+    }
+
     /// Checks that the report's roster follows from the genesis.
     pub fn check_roster(&self, genesis: &Genesis) -> Result<RosterChain, ChainError> {
         let found = self.facts.cluster.cluster;
@@ -167,11 +183,14 @@ impl SignedReport {
         &self,
         party: Party,
         officer: &OfficerEntry,
-        answers: Answers,
+        mut answers: Answers,
         at: UnixMillis,
     ) -> Result<AttestationBody, ChainError> {
         self.check_signer(party, officer)?;
-        answers.check(party, &self.report)?;
+        if answers.organization.is_empty() {
+            answers.organization += self.report.organization_of(&officer.id).unwrap_or_default();
+        }
+        self.report.check_answers(party, &officer.id, &answers)?;
         let previous = self.previous(self.attestations.len());
         Ok(AttestationBody { previous, party, officer: officer.id.clone(), at, answers })
     }
@@ -190,7 +209,7 @@ impl SignedReport {
             return Err(ChainError::Changed { party: body.party });
         }
         let officer = self.signer(&self.attestations[..place], body.party, &body.officer)?;
-        body.answers.check(body.party, &self.report)?;
+        self.report.check_answers(body.party, &body.officer, &body.answers)?;
         let invalid = |_| ChainError::SignatureInvalid { officer: body.officer.clone() };
         officer.key.verify(&body.message(), signature.as_slice()).map_err(invalid)
     }
@@ -207,7 +226,7 @@ impl SignedReport {
         let Some(entry) = self.report.facts.cluster.officer(&officer) else {
             return Err(ChainError::OfficerUnknown { officer });
         };
-        if !matches!(entry.role, OfficerRole::Auditor | OfficerRole::SecurityOfficer) {
+        if !matches!(entry.role, OfficerRole::Auditor | OfficerRole::Assessor | OfficerRole::SecurityOfficer) {
             return Err(ChainError::OfficerRole { officer, role: entry.role });
         }
         match earlier.iter().find(|other| other.body.party != Party::Preparer && other.body.officer == officer) {

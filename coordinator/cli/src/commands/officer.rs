@@ -168,6 +168,8 @@ pub(crate) enum Role {
     Operator,
     /// Has read-only access
     Auditor,
+    /// Signs assessment reports, and reads no audit log
+    Assessor,
 }
 
 impl From<Role> for OfficerRole {
@@ -177,6 +179,7 @@ impl From<Role> for OfficerRole {
             Role::Administrator => Self::Administrator,
             Role::Operator => Self::Operator,
             Role::Auditor => Self::Auditor,
+            Role::Assessor => Self::Assessor,
         }
     }
 }

@@ -208,6 +208,7 @@ impl RecoveryPlan {
             OrderCommand::UpdateRoster { .. } => difference("ROSTER"),
             OrderCommand::UpdatePolicy { .. } => difference("POLICY"),
             OrderCommand::UpdateAnchors { .. } => difference("PINNED CAs"),
+            OrderCommand::SetRosterNames { .. } => difference("NAMES"),
             OrderCommand::SetStatusSources { .. } => difference("SOURCES OF STATUS"),
             _ => Description::of(&order.body.command, before).lines(Language::English),
         };

@@ -199,6 +199,7 @@ pub(super) fn carry_out<S: StateStore>(
         OrderCommand::AcceptAnswers { since, roster } => super::ocsp::answers::accept(state, context, *since, *roster),
         OrderCommand::UpdatePolicy { .. }
         | OrderCommand::SetStatusSources { .. }
+        | OrderCommand::SetRosterNames { .. }
         | OrderCommand::UpdateAnchors { .. }
         | OrderCommand::UpdateRoster { .. }
         | OrderCommand::SetMinorityThreshold { .. }

@@ -56,7 +56,8 @@ pub trait Registry: StateStore {
             .get(&[table::CLUSTER])?
             .ok_or_else(|| StateStoreError { reason: "the state has no genesis".to_owned() })?;
         let (strict, status_sources) = (super::strict::strictness(self)?, super::strict::status_sources(self)?);
-        Ok(ClusterRecord { strict, status_sources, ..decode_cluster(bytes)? })
+        let names = super::strict::roster_names(self)?;
+        Ok(ClusterRecord { strict, status_sources, names, ..decode_cluster(bytes)? })
     }
 
     /// The orders that changed the cluster after a revision, in the order in which they were applied.

@@ -4,7 +4,7 @@
 
 use warifu_protocol::card_status::StatusSource;
 use warifu_protocol::{
-    ClusterRecord, Conversion, OrderCommand, Refusal, Strictness, UnconsentedReplacement, chain_hash,
+    ClusterRecord, Conversion, OrderCommand, Refusal, RosterNames, Strictness, UnconsentedReplacement, chain_hash,
 };
 
 use super::reader::{Registry as _, encode, key, read, table};
@@ -27,13 +27,22 @@ pub(crate) fn status_sources<S: StateStore + ?Sized>(state: &S) -> Result<Vec<St
     Ok(read(state, &sources_key())?.unwrap_or_default())
 }
 
+fn names_key() -> Vec<u8> {
+    key(table::CLUSTER, &[b"names"])
+}
+
+pub(super) fn roster_names<S: StateStore + ?Sized>(state: &S) -> Result<RosterNames, StateStoreError> {
+    Ok(read(state, &names_key())?.unwrap_or_default())
+}
+
 /// Returns the records that store a cluster.
 #[must_use]
 pub fn cluster_records(cluster: &ClusterRecord) -> Changes {
     let mut records = Changes::from([(key(table::CLUSTER, &[]), Some(encode(cluster)))]);
     records.extend(cluster.strict.map(|strict| (strictness_key(), Some(encode(&strict)))));
-    // Without sources there is no record, so that a stored log comes to the same state root.
+    // Without sources or names there is no record, so that a stored log comes to the same state root.
     records.insert(sources_key(), (!cluster.status_sources.is_empty()).then(|| encode(&cluster.status_sources)));
+    records.insert(names_key(), (!cluster.names.is_empty()).then(|| encode(&cluster.names)));
     records
 }
 

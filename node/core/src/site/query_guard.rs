@@ -132,6 +132,10 @@ fn check_grant<S: StateStore>(
             let access = match officer.role {
                 OfficerRole::Auditor | OfficerRole::SecurityOfficer => Access::Everything,
                 OfficerRole::Administrator | OfficerRole::Operator => Access::Counts(name.clone()),
+                OfficerRole::Assessor => {
+                    let reason = format!("officer {name} is an assessor, who may only sign reports");
+                    return Err(AuditRefusal::Forbidden { reason });
+                }
             };
             (access, OFFICER_GRANT_MILLIS_MAX)
         }

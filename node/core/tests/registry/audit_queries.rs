@@ -157,6 +157,15 @@ fn a_holder_cannot_crowd_out_an_auditor() {
 }
 
 #[test]
+fn an_assessor_reads_no_log() {
+    let world = World::founded_with(|body| body.officers[0].role = OfficerRole::Assessor);
+    let assessor = by_officer(grant(&world, Asker::Officer(name("op-1"))), 0x01);
+    let call =
+        signed(&assessor, world.now, AuditCall::Count { from: world.now, to: world.now, bucket_millis: MINUTE_MILLIS });
+    assert_eq!(word(guard().admit(&world.store, world.now, &call)), "forbidden");
+}
+
+#[test]
 fn a_strict_clusters_administrator_counts_nothing() {
     let mut world = World::founded_with(|body| {
         make_legacy(body);

@@ -50,6 +50,7 @@ mod renaming;
 mod replacements;
 mod retention;
 mod roster;
+mod roster_names;
 mod routine_keys;
 mod rsa_forged_state;
 mod rsa_refresh;

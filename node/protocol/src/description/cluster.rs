@@ -6,8 +6,8 @@ use super::{Change, japan_time, terms};
 use crate::canonical::sha256;
 use crate::language::{Language, Text, text};
 use crate::{
-    AnchorEntry, AnchorKind, ClusterRecord, CommandClass, CoordinatorEntry, NodeEntry, OfficerEntry, Policy, Refusal,
-    Sha256,
+    AnchorEntry, AnchorKind, ClusterRecord, CommandClass, CoordinatorEntry, NodeEntry, OfficerEntry, OfficerName,
+    Policy, Refusal, RosterNames, Sha256, SiteName,
 };
 
 /// Describes what adding or removing a node means for the keys of each suite. `rsa_misfit` is the reason why the
@@ -82,6 +82,18 @@ fn coordinator(CoordinatorEntry { id, tls_spki, identity }: &CoordinatorEntry) -
 fn officer(OfficerEntry { id, role, key }: &OfficerEntry) -> Fact {
     let title = terms::role(Language::Japanese, *role);
     text!("{title} {id}：公開鍵 {key}", "officer {id}, {role}: key {key}").into()
+}
+
+pub(super) fn names(names: &RosterNames) -> Vec<Fact> {
+    let officers = names.officers.iter().map(|OfficerName { id, name, organization }| {
+        let (name, organization) = (name.as_str(), organization.as_str());
+        text!("担当者 {id}：{name:?}、所属 {organization:?}", "officer {id}: {name:?}, of {organization:?}")
+    });
+    let sites = names.sites.iter().map(|SiteName { id, name }| {
+        let name = name.as_str();
+        text!("拠点 {id}：{name:?}", "site {id}: {name:?}")
+    });
+    officers.chain(sites).map(Fact::from).collect()
 }
 
 pub(super) fn anchors(anchors: &[AnchorEntry], sources: &dyn Sources) -> Vec<Fact> {

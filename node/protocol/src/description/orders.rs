@@ -82,6 +82,7 @@ order_kinds! {
     MadeStrict = "made-strict", "厳格クラスターへの移行", "Make the cluster strict";
     KeyRulesSet = "key-rules-set", "鍵の規則の変更", "Change key rules";
     StatusSourcesSet = "status-sources-set", "失効情報の取得方法の変更", "Change the sources of status";
+    RosterNamesSet = "roster-names-set", "担当者と拠点の名前の変更", "Change the names of officers and sites";
     AnswersAccepted = "answers-accepted", "復旧前の OCSP 応答の受け入れ", "Accept OCSP answers from before the recovery";
     RetentionSet = "retention-set", "保存規則の変更", "Change retention rule";
     CardsErased = "cards-erased", "カード証明書の消去", "Erase cards' certificates";
@@ -392,6 +393,12 @@ pub(super) fn describe(command: &OrderCommand, sources: &dyn Sources) -> Descrip
                 .change(sources, |old| Change::new(cluster::minority_threshold(old.minority_threshold), new))
                 .caution(cluster_caution())
         }
+        OrderCommand::SetRosterNames { names } => Description::new(text!(
+            "担当者と拠点の名前を置き換えます。評価報告書には、署名者の所属としてこの組織名が載ります。",
+            "REPLACE THE NAMES OF OFFICERS AND SITES; reports state their signers' organizations by these:",
+        ))
+        .facts(cluster::names(names))
+        .change(sources, |old| Change::new(cluster::names(&old.names), cluster::names(names))),
         OrderCommand::MakeStrict(conversion) => super::strict::conversion(conversion, sources),
         OrderCommand::SetKeyRules { rules } => super::strict::key_rules(*rules, sources).caution(cluster_caution()),
         OrderCommand::Retention(RetentionOrder::Set { rule }) => retention_rule(*rule),

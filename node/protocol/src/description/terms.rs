@@ -10,6 +10,7 @@ pub fn role(language: Language, role: OfficerRole) -> &'static str {
         OfficerRole::Administrator => language.pick("管理者", "administrator"),
         OfficerRole::Operator => language.pick("オペレーター", "operator"),
         OfficerRole::Auditor => language.pick("監査者", "auditor"),
+        OfficerRole::Assessor => language.pick("外部評価者", "assessor"),
     }
 }
 

@@ -164,7 +164,10 @@ fn questions(page: &Page, action: &str, report: &Report, party: Party, typed: &F
             (page.token())
             section.card {
                 h2 { (page.t("あなたの回答：", "Your answers: ")) (page.say(&party_name(party))) }
-                (line(page.t("組織名", "Organization"), "organization", true))
+                @match report.organization_of(&page.officer.id) {
+                    Some(organization) => p { (page.t("組織名：", "Organization: ")) (plain(organization)) },
+                    None => (line(page.t("組織名", "Organization"), "organization", true)),
+                }
                 @if let Some(statement) = report.review_for(party) { p { (page.say(&statement)) } (question("review")) }
             }
             @for criterion in report.questions_for(party) {
@@ -223,12 +226,15 @@ async fn answer(
     let (mut signed, kind) =
         tokio::task::spawn_blocking(move || checked(&own, &file, party)).await.map_err(Failure::other)??;
     let answers = answers_in(&form, &signed.report, party);
-    if let Err(error) = signed.draft(party, &app.officer, answers.clone(), page.now) {
-        // The form comes back with its texts, which took long to write.
-        let again = questions(&page, &format!("/audit/attest/{}/{value}", job.id), &signed.report, party, &form);
-        let content = html! { (page.failure(&ReportError::from(error).into())) (again) };
-        return Ok(page.show(Tab::Audit, title().get(page.language), &content));
-    }
+    let answers = match signed.draft(party, &app.officer, answers, page.now) {
+        Ok(draft) => draft.answers,
+        Err(error) => {
+            // The form comes back with its texts, which took long to write.
+            let again = questions(&page, &format!("/audit/attest/{}/{value}", job.id), &signed.report, party, &form);
+            let content = html! { (page.failure(&ReportError::from(error).into())) (again) };
+            return Ok(page.show(Tab::Audit, title().get(page.language), &content));
+        }
+    };
     let (shown, shown_answers, own) = (signed.clone(), answers.clone(), Arc::clone(&app));
     let offer = ApprovalOffer::new(Tab::Audit, title()).details(move |page| {
         html! {

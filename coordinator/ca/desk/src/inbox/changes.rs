@@ -11,8 +11,8 @@ use warifu_client::keys::OfficerKey;
 use warifu_pages::{Text, text};
 use warifu_protocol::limits::{INBOX_COMMAND_ORDERS_MAX, LOG_ENTRY_BYTES_MAX};
 use warifu_protocol::{
-    CommandClass, Declining, Endorsement, InboxCommand, InboxState, Name, Note, OfficerRole, OrderCommand, Posting,
-    Reference, Sha256, batch_of,
+    CommandClass, Declining, Endorsement, InboxCommand, InboxState, Name, Note, OrderCommand, Posting, Reference,
+    Sha256, batch_of,
 };
 
 use super::Caveat;
@@ -407,8 +407,8 @@ impl Inbox {
         if self.desk.cluster.only_loads_crls(officer.role) {
             return Err(RequestFault::Administrator { officer: officer.id.clone() }.into());
         }
-        if officer.role == OfficerRole::Auditor {
-            return Err(RequestFault::Auditor { officer: officer.id.clone() }.into());
+        if officer.role.only_reads() {
+            return Err(RequestFault::Reader { officer: officer.id.clone(), role: officer.role }.into());
         }
         Ok(())
     }

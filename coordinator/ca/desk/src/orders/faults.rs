@@ -36,8 +36,8 @@ pub enum RequestFault {
     Refused(Box<Refusal>),
     #[error("{}", .0.english())]
     Application(warifu_application::Refusal),
-    #[error("officer {officer} is an auditor, who may only read")]
-    Auditor { officer: Name },
+    #[error("officer {officer} is an {role}, who may only read")]
+    Reader { officer: Name, role: warifu_protocol::OfficerRole },
     #[error("officer {officer} is an administrator, who may only load CRLs")]
     Administrator { officer: Name },
     #[error("{dealer} cannot deal keys: the dealer must be an officer whose role approves new keys")]

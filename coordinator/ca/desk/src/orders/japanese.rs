@@ -138,7 +138,9 @@ impl Explain for RequestFault {
                     "鍵の SHA-256 が {digits} で始まる認証局は {found} 件あります。1 件に決まるように指定してください。"
                 )
             }
-            Self::Auditor { officer } => format!("{officer} は監査者のため、閲覧しかできません。"),
+            Self::Reader { officer, role } => {
+                format!("{officer} は{}のため、閲覧しかできません。", glossary::role(Language::Japanese, *role))
+            }
             Self::Administrator { officer } => format!("{officer} は管理者のため、CRL の更新しかできません。"),
             Self::NoDealer { dealer } => {
                 format!("{dealer} は鍵を配布できません。配布できるのは、新しい鍵を承認できる役割の担当者だけです。")

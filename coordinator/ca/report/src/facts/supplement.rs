@@ -3,7 +3,9 @@
 use serde::{Deserialize, Serialize};
 use warifu_pages::{Text, text};
 use warifu_protocol::card_status::StatusSource;
-use warifu_protocol::{CertificateHash, Name, NodeId, OrderId, Period as Month, Retention, RetentionOrder, UnixMillis};
+use warifu_protocol::{
+    CertificateHash, Name, NodeId, OrderId, Period as Month, Retention, RetentionOrder, RosterNames, UnixMillis,
+};
 
 use super::addendum::Addendum;
 use super::changes::ClusterChange;
@@ -37,6 +39,9 @@ pub struct Supplement {
     /// A part of the cluster's record that its JSON omits.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub status_sources: Vec<StatusSource>,
+    /// Another such part.
+    #[serde(default, skip_serializing_if = "RosterNames::is_empty")]
+    pub names: RosterNames,
     /// Exactly the fourth format has this.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub addendum: Option<Addendum>,

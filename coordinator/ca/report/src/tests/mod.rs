@@ -6,5 +6,6 @@ mod fixture;
 mod frozen;
 mod judging;
 mod renewals;
+mod signers;
 mod status_sources;
 mod strict;

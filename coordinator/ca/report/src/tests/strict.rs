@@ -73,6 +73,7 @@ impl History {
         let supplement = facts.supplement.as_mut().expect("a supplement");
         supplement.strict = StrictRoster::of(&self.chain);
         supplement.status_sources.clone_from(&self.chain.cluster().status_sources);
+        supplement.names.clone_from(&self.chain.cluster().names);
         supplement.renewals.get_or_insert_default();
         facts
     }

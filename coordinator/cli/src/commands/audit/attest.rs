@@ -19,8 +19,8 @@ use crate::console::Console;
 use crate::error::{CommandError, Exit};
 
 pub(super) const AFTER_HELP: &str = "The custodian signs first, the CA second, and the expert meeting may sign last, each \
-    with the key of a different auditor or security officer. The answers may accept a deviation, with a name and a \
-    reason. The command needs no cluster, and refuses a report that was edited.\n\n\
+    with the key of a different auditor, assessor or security officer. The answers may accept a deviation, with a name \
+    and a reason. The command needs no cluster, and refuses a report that was edited.\n\n\
     Examples:\n  \
     warifu audit attest report.html --as custodian --write-answers answers.toml\n  \
     warifu audit attest report.html --as custodian --answers answers.toml \\\n    \
@@ -42,7 +42,7 @@ pub(crate) struct AttestArgs {
     /// Sign the answers in this file
     #[arg(long, value_name = "FILE", requires = "officer")]
     answers: Option<PathBuf>,
-    /// Key file of an auditor or security officer
+    /// Key file of an auditor, assessor or security officer
     #[arg(long, value_name = "KEY")]
     officer: Option<PathBuf>,
     #[command(flatten)]
@@ -99,7 +99,8 @@ pub(super) fn run(args: &AttestArgs, console: Console) -> Result<Exit, CommandEr
     let answers = read_answers(answers)?;
     // Everything is checked before the passphrase is asked for.
     let officer = OfficerKeyFile::read(key)?.officer;
-    signed.draft(party, &officer, answers.clone(), signed.report.facts.prepared_at).map_err(ReportError::from)?;
+    let answers =
+        signed.draft(party, &officer, answers, signed.report.facts.prepared_at).map_err(ReportError::from)?.answers;
     args.out.as_deref().map_or_else(|| Ok(files::check_place(&args.report)?), check_new)?;
     let trust = Trust::of(genesis, args.roster.as_deref(), args.pin.roster_pin)?;
     let roster = signed.report.check_roster(&trust.genesis).map_err(ReportError::from)?;

@@ -5,7 +5,9 @@ use warifu_pages::{Language, text};
 use warifu_pki::Certificate;
 use warifu_protocol::canonical::sha256;
 use warifu_protocol::description::terms;
-use warifu_protocol::{AnchorKind, CommandClass, GenesisBody, GenesisDocument, KeyRule, OfficerRole, Policy, Sha256};
+use warifu_protocol::{
+    AnchorKind, CommandClass, GenesisBody, GenesisDocument, KeyApprovers, KeyRule, OfficerRole, Policy, Sha256,
+};
 use warifu_report::facts::CaKey;
 
 use crate::console::table;
@@ -69,10 +71,9 @@ fn members(document: &GenesisDocument, language: Language) -> Vec<String> {
     let body = &document.genesis;
     let tls = language.pick("TLS 鍵（SPKI SHA-256）", "TLS key (SPKI SHA-256)");
     let identity = language.pick("識別鍵", "identity key");
-    let nodes = body
-        .nodes
-        .iter()
-        .map(|node| [node.id.to_string(), node.address.clone(), node.tls_spki.to_string(), node.identity.to_string()]);
+    let nodes = body.nodes.iter().map(|node| {
+        [body.names.site_label(node.id), node.address.clone(), node.tls_spki.to_string(), node.identity.to_string()]
+    });
     let coordinators = body
         .coordinators
         .iter()
@@ -81,7 +82,14 @@ fn members(document: &GenesisDocument, language: Language) -> Vec<String> {
         let has_signed = document.signatures.iter().any(|signature| signature.officer == officer.id);
         let state =
             if has_signed { language.pick("署名済み", "signed") } else { language.pick("未署名", "NOT SIGNED") };
-        [officer.id.to_string(), terms::role(language, officer.role).into(), officer.key.to_string(), state.into()]
+        let label = body.names.officer_label(&officer.id);
+        let organization = body.names.officer(&officer.id).map(|named| format!(", {}", named.organization));
+        [
+            label + &organization.unwrap_or_default(),
+            terms::role(language, officer.role).into(),
+            officer.key.to_string(),
+            state.into(),
+        ]
     });
     vec![
         table([language.pick("ノード", "node"), language.pick("アドレス", "address"), tls, identity], nodes),
@@ -138,7 +146,15 @@ fn rules(body: &GenesisBody, language: Language) -> Vec<String> {
             [language.pick(japanese.to_owned(), rule.to_string()), state.to_owned()]
         };
         let size = [language.pick("RSA 鍵のビット数", "rsa_bits").to_owned(), rules.rsa_bits.to_string()];
-        let rows = KeyRule::ALL.map(row).into_iter().chain([size]);
+        let japanese = match rules.approvers {
+            KeyApprovers::Operators => "オペレーター 2 名、またはセキュリティ責任者",
+            KeyApprovers::SecurityOfficers => "セキュリティ責任者",
+        };
+        let approvers = language.pick(
+            ["拠点が生成する鍵の承認".to_owned(), japanese.to_owned()],
+            ["approvers".to_owned(), rules.approvers.to_string()],
+        );
+        let rows = KeyRule::ALL.map(row).into_iter().chain([size, approvers]);
         tables.push(table([language.pick("鍵の規則", "rule on keys"), value], rows));
     }
     let rows = CommandClass::ALL.map(|class| [format!("{class:?}"), approvals(body, class, language)]);

@@ -2,6 +2,7 @@
 
 mod forget;
 mod make_strict;
+mod names;
 mod show;
 
 use std::path::{Path, PathBuf};
@@ -165,6 +166,8 @@ pub(crate) enum RosterCommand {
         #[command(flatten)]
         order: Box<OrderArgs>,
     },
+    /// Give officers and sites their names
+    Name(Box<names::NameArgs>),
     /// Remove an officer
     RemoveOfficer {
         /// Officer ID
@@ -206,6 +209,7 @@ pub(crate) async fn run(command: RosterCommand, console: Console) -> Result<(), 
                 .for_each(|warning| console.warn(warning));
             Ok(())
         }
+        RosterCommand::Name(args) => names::run(&args, console).await,
         RosterCommand::Forget(args) => forget::run(&args, console),
         RosterCommand::AddNode { file, order } => {
             update(console, &order, Change::AddNode(read_toml(&file, "node entry")?)).await

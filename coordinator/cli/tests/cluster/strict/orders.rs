@@ -106,6 +106,13 @@ async fn change_the_rules(run: &Running) -> anyhow::Result<()> {
         json!({"imports": false, "dealers": false, "ed25519": true, "rsa_bits": 3072, "approvers": "security-officers"})
     );
     toml::from_str::<toml::Table>(&run.ends(0, "policy show")?.out)?;
+    run.ends(2, "roster name --site 99 Osaka --order-out names.json")?.err_has("a site's id is 1 to")?;
+    run.json("roster name --officer operator-1 佐藤 ExampleCA --site 2 Osaka --order-out names.json")?;
+    run.submit_with_consents("names.json", 0)?;
+    until_all_applied(&run.cluster).await?;
+    run.json("roster export --out named.json")?;
+    let shown = run.ends(0, "roster show --roster named.json")?;
+    ["佐藤 (operator-1)", "Osaka (2)"].into_iter().try_for_each(|label| shown.out_has(label))?;
     run.ends(1, "credential import --rsa-key unread.pem")?.err_has("key rule `imports`")?;
     run.json(&format!("credential enrol {NEW_HOLDER} --suite ed25519"))?;
     for (option, bits) in [("", 3072), ("--suite rsa-2048", 2048)] {

@@ -121,8 +121,8 @@ pub(super) fn progress<S: StateStore>(state: &S, entry: &InboxEntry) -> Result<O
 fn check_dealer(context: &Context<'_>, dealer: &Name) -> Result<(), ApplyAbort> {
     match context.cluster.officer(dealer) {
         None => Err(Refusal::OfficerUnknown { officer: dealer.clone() }.into()),
-        Some(officer) if officer.role == OfficerRole::Auditor => {
-            Err(refused(format!("officer {dealer} is an auditor; name another dealer")))
+        Some(officer) if officer.role.only_reads() => {
+            Err(refused(format!("officer {dealer} is an {}; name another dealer", officer.role)))
         }
         Some(officer) if context.cluster.is_strict() && officer.role == OfficerRole::Administrator => {
             Err(refused(format!("officer {dealer} is an administrator; name another dealer")))

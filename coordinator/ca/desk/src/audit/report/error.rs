@@ -61,7 +61,8 @@ const fn chain_in_japanese(error: &ChainError) -> &'static str {
         ChainError::NoPlaceForMeeting => {
             "この古い形式には、専門家会議の署名欄がありません。報告書を作成し直してください。"
         }
-        ChainError::OfficerRole { .. } => "報告書に署名できるのは、監査者とセキュリティ責任者だけです。",
+        ChainError::OfficerRole { .. } => "報告書に署名できるのは、監査者、外部評価者、セキュリティ責任者だけです。",
+        ChainError::OtherOrganization { .. } => "組織名が、構成情報にある所属と異なります。",
         ChainError::OfficerUnknown { .. } | ChainError::OtherKey { .. } => {
             "あなたの鍵は、報告書を作成した時点の構成情報にありません。報告書を作成し直してください。"
         }

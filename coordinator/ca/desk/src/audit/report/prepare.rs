@@ -123,6 +123,7 @@ pub async fn prepare_for(
             strict: StrictRoster::of(chain),
             renewals: Some(renewals),
             status_sources: cluster.status_sources.clone(),
+            names: cluster.names.clone(),
             addendum: Some(addendum),
         }),
     };

@@ -50,6 +50,7 @@ pub(in crate::page) fn role(role: OfficerRole) -> Markup {
         OfficerRole::Administrator => both("システム管理者", "administrator"),
         OfficerRole::Operator => both("オペレーター", "operator"),
         OfficerRole::Auditor => both("監査担当者", "auditor"),
+        OfficerRole::Assessor => both("外部評価者", "assessor"),
     }
 }
 

@@ -201,9 +201,13 @@ fn attestations(signed: &SignedReport, content: &Content<'_>) -> Markup {
                 @let officer = signed.report.facts.cluster.officer(&body.officer);
                 table.facts {
                     @if party != Party::Preparer {
-                        tr { th { (both("組織（署名者の申告）", "Organization, as stated")) } td { (plain(&body.answers.organization)) } }
+                        @let heading = match signed.report.organization_of(&body.officer) {
+                            Some(_) => both("組織（構成情報による）", "Organization, by the roster"),
+                            None => both("組織（署名者の申告）", "Organization, as stated"),
+                        };
+                        tr { th { (heading) } td { (plain(&body.answers.organization)) } }
                     }
-                    tr { th { (both("署名者", "Signer")) } td.inline { (body.officer.as_str()) " " @if let Some(officer) = officer { (role(officer.role)) } } }
+                    tr { th { (both("署名者", "Signer")) } td.inline { (plain(&signed.report.facts.cluster.names.officer_label(&body.officer))) " " @if let Some(officer) = officer { (role(officer.role)) } } }
                     tr { th { (both("署名日時", "Signed")) } td { (time(body.at)) } }
                     tr { th { (both("署名の対象", "Covers digest")) } td { code.id { (hex(body.previous)) } } }
                     tr { th { (both("この確認のダイジェスト", "Own digest")) } td { code.id { (hex(body.digest())) } } }

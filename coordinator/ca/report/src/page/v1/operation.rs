@@ -33,7 +33,10 @@ pub(super) fn tables(facts: &Facts) -> Markup {
 /// Shows the sites, officers, CAs and their changes. `cosigned` and `change` are the Japanese heads of two columns.
 pub(in crate::page) fn cluster(facts: &Facts, cosigned: &str, change: &str, name: SiteName) -> Markup {
     let roles = [OfficerRole::SecurityOfficer, OfficerRole::Operator, OfficerRole::Auditor, OfficerRole::Administrator];
-    let officers = roles.map(|listed| {
+    // The stored reports have no row for a role that did not exist.
+    let assessors =
+        facts.cluster.officers.iter().map(|officer| officer.role).find(|role| *role == OfficerRole::Assessor);
+    let officers = roles.into_iter().chain(assessors).map(|listed| {
         let officers = facts.cluster.officers.iter().filter(|officer| officer.role == listed);
         html! { td.inline { (role(listed)) } td { (names(officers.map(|officer| &officer.id))) } }
     });
