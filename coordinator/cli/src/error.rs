@@ -151,9 +151,11 @@ pub(crate) enum CommandError {
         "{count} order(s) were left out, because their applications are refused or held; run `warifu registrar continue`"
     )]
     HeldBack { count: usize },
-    #[error("the register has withdrawn the licences of {withdrawn} holder(s), and {doubtful} more need a person")]
+    #[error(
+        "{withdrawn} holder(s) have a withdrawn or suspended licence, and {doubtful} of the unconfirmed have the number of one"
+    )]
     LicencesWithdrawn { withdrawn: usize, doubtful: usize },
-    #[error("the licences of {count} holder(s) could not be checked; `--unconfirmed` lists them")]
+    #[error("the licences of {count} holder(s) could not be checked; they are in the list of `--unconfirmed`")]
     LicencesUnchecked { count: usize },
     #[cfg(feature = "embedded")]
     #[error("the backup is written, but these records are damaged, so keep the earlier backups: {}", .0.join(", "))]

@@ -88,8 +88,8 @@ messages! {
             "「{file}」は取りまとめ役が送るファイルではないか、壊れています。送り直しを依頼してください。{detail}",
             "`{file}` is damaged, or is not a file that the organiser sends ({detail}); ask the organiser for it again";
         NoAnswer { file: String } =>
-            "「{file}」は返信でも署名でもないか、壊れています。削除して、送り主に送り直しを依頼してください。",
-            "`{file}` is damaged, or is neither a reply nor a signature; remove it, and ask its sender for it again";
+            "「{file}」は返信でも署名でもないか、壊れています。削除してください。返信か署名のはずであれば、送り主に送り直しを依頼します。",
+            "`{file}` is damaged, or is neither a reply nor a signature; remove it, and if it was meant as one, ask its sender for it again";
         Secret { file: String } =>
             "「{file}」には秘密鍵が入っています。削除して、送り主に鍵の作り直しを依頼してください。",
             "`{file}` holds a private key; delete it, and ask its sender to generate a new key";
@@ -103,11 +103,11 @@ messages! {
             "「{file}」は {party} の返信ですが、セットアップファイルにその名前はありません。返信を削除するか、名前を追加してください。",
             "`{file}` has a reply of {party}, whom the set-up file does not name; remove the reply, or add that party";
         Repeated { file: String, other: String, party: Name } =>
-            "{party} からのファイルが重複しています（「{other}」と「{file}」）。どちらが正しいか本人に確認し、他方を削除してください。",
-            "{party} has answered twice, in `{other}` and in `{file}`; ask that party which is right, and remove the other";
+            "{party} からのファイルが重複しています（「{other}」と「{file}」）。一方を削除してください。内容が異なる場合は、どちらが正しいかを本人に確認します。",
+            "{party} has answered twice, in `{other}` and in `{file}`; remove one, and if they differ, ask that party which is right";
         Misfit { file: String, party: Name } =>
-            "「{file}」にある {party} の返信は、役割かアドレスがセットアップファイルと異なります。現在の招待状に返信し直してもらってください。",
-            "the reply of {party} in `{file}` has another role or address than the set-up file; have that party reply to the current invitation";
+            "「{file}」にある {party} の返信は、役割かアドレスがセットアップファイルと異なります。この返信を削除してコマンドを繰り返し、書き直された招待状に返信し直してもらってください。",
+            "the reply of {party} in `{file}` has another role or address than the set-up file; remove it, repeat the command, and have that party reply to the invitation that it then writes";
         SameKey { file: String, party: Name, other: Name } =>
             "「{file}」にある {party} の鍵は、{other} の鍵と同じです。自分の鍵を作って返信し直してもらってください。",
             "the reply of {party} in `{file}` has a key of {other}; have each party generate keys of its own";

@@ -53,8 +53,12 @@ pub(crate) async fn compare_page(
     let mut judged = compare_each(registrar, register.as_deref(), page.holders).await?;
     // The coordinator could give a withdrawn doctor's credential another holder's name, or show her as stopped.
     let is_listed = |found: &Found| found.is_some_and(|(finding, _)| listed.has(finding));
-    let wanted = judged.iter().filter(|(_, found)| is_listed(found)).map(|(row, _)| row.credential);
-    let (mut signed, mut corrected) = (registrar.sites.by_id(&Vec::from_iter(wanted)).await?, Vec::new());
+    let wanted = Vec::from_iter(judged.iter().filter(|(_, found)| is_listed(found)).map(|(row, _)| row.credential));
+    if wanted.is_empty() {
+        // In an outage, the page may come from a single site that is far behind. It cannot show that nobody is withdrawn.
+        registrar.sites.applied_roster().await?;
+    }
+    let (mut signed, mut corrected) = (registrar.sites.by_id(&wanted).await?, Vec::new());
     judged.retain(|(row, found)| {
         if !is_listed(found) {
             return true;

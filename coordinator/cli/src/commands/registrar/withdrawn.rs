@@ -22,7 +22,8 @@ impl<const IS_WITHDRAWN: bool> Tabular for Line<IS_WITHDRAWN> {
     fn cells(&self) -> Vec<String> {
         let LicenceRow { holder, finding, line } = &self.0;
         let finding = match finding {
-            LicenceFinding::Withdrawn => "the licence is withdrawn or suspended in the register",
+            // `suspend --list` records this word as the reason.
+            LicenceFinding::Withdrawn => "licence",
             LicenceFinding::NumberWithdrawn => "a licence with this number is WITHDRAWN, but may be another person's",
             LicenceFinding::Absent => "not in the register",
             LicenceFinding::Unchecked => "not checked: no answer, or neither an application nor a name in kanji",

@@ -372,8 +372,14 @@ async fn damaged_record_or_hidden_holder_blocks_approval() -> anyhow::Result<()>
     }
     office.desk_to_registrar.be_honest();
 
-    let register = fs::read_to_string(&office.files.register_file)?;
+    let listed = async || office.true_registrar.licences("", Listed::Withdrawn).await;
+    ensure!(eventually(async || Ok(listed().await?)).await?.rows.is_empty());
+    office.registrar_to_coordinator.behave(|request, forward| {
+        if request.path == warifu_api::paths::FACTS { Some(not_found()) } else { forward(request) }
+    });
+    ensure!(listed().await.is_err(), "nobody is listed, but the sites have not been heard");
 
+    let register = fs::read_to_string(&office.files.register_file)?;
     fs::write(&office.files.register_file, register.replace("valid", "withdrawn"))?;
     for (listed, field, lie) in [
         (Listed::All, "/holders/holders/*/suspended_by_order", json!(true)),
