@@ -1,6 +1,7 @@
 //! The HTTP interface, with its own description at `/openapi.json`.
 
 mod follow_up;
+mod queue;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -79,6 +80,8 @@ pub(crate) fn described() -> OpenApiRouter<Arc<Registrar>> {
         .routes(routes!(follow_up::ca_requests))
         .routes(routes!(dossiers))
         .routes(routes!(dossier))
+        .routes(routes!(queue::queue))
+        .routes(routes!(queue::ended))
         .routes(routes!(unused_certificates))
         .routes(routes!(original))
         .routes(routes!(originals))

@@ -23,7 +23,7 @@ use crate::withdrawn::WithdrawnLicences;
 
 /// A client of one registrar. It is cheap to clone.
 #[derive(Clone, Debug)]
-pub struct RegistrarClient(ApiClient);
+pub struct RegistrarClient(pub(crate) ApiClient);
 
 /// A request to the registrar failed.
 #[derive(Debug, thiserror::Error)]
@@ -196,7 +196,7 @@ impl RegistrarClient {
     }
 
     /// As [`Self::page`], for the applications that have these words. A page that is not the last may be empty.
-    async fn search(&self, stages: &[Stage], text: &str, after: i64) -> Result<DossierPage, RegistrarError> {
+    pub async fn search(&self, stages: &[Stage], text: &str, after: i64) -> Result<DossierPage, RegistrarError> {
         let text: String = text.bytes().flat_map(|byte| ["%".to_owned(), format!("{byte:02x}")]).collect();
         let stages = Vec::from_iter(stages.iter().map(|stage| stage.word())).join(",");
         Ok(self.0.get(&format!("/v1/dossiers?after={after}&stages={stages}&text={text}")).await?)

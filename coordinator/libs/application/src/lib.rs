@@ -15,6 +15,7 @@ mod findings;
 mod licence;
 mod messages;
 mod notices;
+mod queue;
 mod receipt;
 mod refusal;
 mod revocation;
@@ -38,6 +39,7 @@ pub use messages::{
     Submission,
 };
 pub use notices::{ContactAnswer, UnsentNotice, UnsentNotices};
+pub use queue::Queue;
 pub use receipt::ReceiptNumber;
 pub use refusal::{Reason, Refusal};
 pub use revocation::{CrlReason, REVOCATION_BYTES_MAX, Revocation, RevocationFault, SignedRevocation};

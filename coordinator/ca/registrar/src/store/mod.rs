@@ -4,6 +4,7 @@ mod backup;
 mod ca_requests;
 mod file;
 mod outbox;
+mod queue;
 
 use rusqlite::{Connection, Params, params};
 use warifu_api::ProblemCode;

@@ -11,4 +11,5 @@ mod licences;
 mod notices;
 mod ocsp;
 mod pinned;
+mod queue;
 mod records;

@@ -23,11 +23,13 @@ use super::tamper::{LIE_DEADLINE, Lie, Trick, tricks};
 
 /// The registrar's routes whose answers no officer acts on. The work list tells her to check an unused certificate first.
 /// A certificate from a request to the CA is checked like any file.
-const DISPLAY_ONLY: [&str; 10] = [
+const DISPLAY_ONLY: [&str; 12] = [
     "GET /v1/contacts/{credential}",
     "GET /v1/unsent-notices",
     "GET /v1/ca-requests",
     "POST /v1/applications/{id}/withdrawal",
+    "GET /v1/queue",
+    "GET /v1/ended",
     "GET /v1/licences",
     "GET /v1/licences/withdrawn",
     "POST /v1/applications",
