@@ -67,16 +67,17 @@ class Guide(Week):
         until(f"the row {text}", has_come, seconds=KEY_SECONDS, pause=3)
 
     def approve(self, row: str, *officers: str) -> None:
-        """Each officer's sitting begins when the row is ticked for her."""
+        """Each officer's sitting begins when she can choose the row."""
         for officer in officers:
-            self.await_row(officer, row, among="tr:has(:checked)")
+            self.await_row(officer, row, among="tr:has([type=checkbox])")
+            self.tick(row)
             self.go(SITTING)
             self.sign("署名する")
             self.browser.expect("件に署名しました。")
 
     def find(self, officer: str, words: str, name: str) -> None:
         self.sit(officer)
-        self.browser.fill("加入者を探す", words)
+        self.browser.fill("加入者、申請", words)
         self.go("検索")
         self.go(name)
 
@@ -90,7 +91,7 @@ class Guide(Week):
         self.browser.expect("あなたの作業 (1)", "Hanako Sato", "受付番号")
         self.approve("申請の受理", "security-1")
         self.go("作業一覧へ")
-        self.browser.expect("あなたの作業 (0)", "security-2")
+        self.browser.expect("あなたの作業 (1)", "セキュリティ責任者の追加", "security-2")
         self.approve("鍵の承認", "security-2")
         self.approve("証明書とカードの承認", "operator-1")
         self.approve("カードの承認", "operator-2")
@@ -162,7 +163,7 @@ class Guide(Week):
         effort = self.browser.clicks, self.passphrases
         self.play("apply", 1002, "田中 一郎", "Ichiro Tanaka")
         self.sit("security-1")
-        self.illustrate("work-list", serial, "あなたの作業 (2)")
+        self.illustrate("work-list", serial, "あなたの作業 (3)")
         printed = json.loads(self.run("work", "--json", "--genesis", self.cluster / "genesis.toml", *self.connection))
         assert printed["complete"], printed
         assert len(printed["rows"]) == self.browser.ask("return document.querySelectorAll('tbody tr').length"), printed
@@ -199,7 +200,7 @@ class Guide(Week):
         send(*start, "dr-2,Hanako Yamada,510002,山田 花子")
         self.photograph("list-corrected", "実行予定 2")
         self.sign()
-        self.sit("security-2", "承認箱", "加入者の登録")
+        self.sit("security-2", "加入者の登録")
         self.sign()
         self.browser.expect("完了しました")
 
@@ -208,7 +209,7 @@ class Guide(Week):
         self.browser.fill("却下の理由", "本人確認ができません")
         self.go("却下する")
         self.sign("署名する")
-        self.sit("security-1", "申請", "却下", "田中 一郎")
+        self.sit("security-1", "処理済み", "申請", "田中 一郎")
         self.photograph("refused", "本人確認ができません")
 
 

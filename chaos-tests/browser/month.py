@@ -13,7 +13,7 @@ from pathlib import Path
 from chromium import until
 from week import Week, step
 
-CONTINUE = "Continue with my part"
+APPROVE = "Approve the ticked rows"
 
 
 class Month(Week):
@@ -44,9 +44,18 @@ class Month(Week):
         self.browser.open(f"{self.consoles[officer]}/applications/{application}")
         return self.browser.text()
 
+    def await_choice(self, officer: str) -> None:
+        def has_row() -> bool:
+            self.sit(officer)
+            return APPROVE in self.browser.text()
+
+        until(f"a row for {officer}", has_row, pause=3)
+
     def go_on(self, *officers: str) -> None:
         for officer in officers:
-            self.sit(officer, "Applications", "In progress", CONTINUE)
+            self.await_choice(officer)
+            self.tick()
+            self.browser.go(APPROVE)
             self.sign("Sign")
 
     def accept_and_refuse(self) -> None:
@@ -54,7 +63,7 @@ class Month(Week):
         first = self.apply("a", "佐藤 花子", "Hanako Sato", 1, "--kana", "さとう はなこ")
         impostor = self.apply("b", "田中 一郎", "Ichiro Tanaka", 2)
         self.apply("c", "山本 二郎", "Jiro Yamamoto", 3)
-        self.sit("security-1", "Applications", "Accept the 3")
+        self.sit("security-1", APPROVE)
         self.register(3, "山本 二郎", "withdrawn")
         self.sign("Sign")
         browser.expect("left out", "山本 二郎")
@@ -70,12 +79,11 @@ class Month(Week):
         self.sign("Sign")
         browser.expect("a refusal is unfinished", "its key must be destroyed")
         self.album.add("refusal-unfinished")
-        self.sit("operator-2", "Inbox")
-        browser.fill("Name, number", "サトウ")
+        self.sit("operator-2")
+        browser.fill("Find a holder", "サトウ")
         browser.go("Search")
-        browser.expect("Needs my approval (1)")
-        self.album.add("inbox-search")
-        browser.go(browser.ask("return document.querySelector('td a').innerText"))
+        self.album.add("search-orders")
+        browser.go(browser.ask("return document.querySelector('td a[href*=inbox]').innerText"))
         browser.expect("Applications behind these orders", "its refusal is unfinished")
         self.album.add("inbox-applications")
         self.sign()
@@ -89,8 +97,8 @@ class Month(Week):
     def marry(self) -> None:
         browser, approver = self.browser, ["--bound-card", self.work / "a.json", "--bound-pin-file", self.work / "pin"]
         application = self.apply("d", "鈴木 花子", "Hanako Suzuki", 1, *approver)
-        self.sit("operator-1", "Applications")
-        browser.fill("Name, number", "花子")
+        self.sit("operator-1")
+        browser.fill("Find a holder", "花子")
         browser.go("Search")
         self.album.add("applications-search")
         browser.go("鈴木 花子")
@@ -119,9 +127,9 @@ class Month(Week):
             browser.fill(field, text)
         browser.go("Review")
         self.sign()
-        self.sit("security-2", "Inbox", "Enrol with new RSA keys")
+        self.sit("security-2", "Enrol with new RSA keys")
         self.sign()
-        self.sit("security-1", "Inbox", "Enrol with new RSA keys")
+        self.sit("security-1", "Enrol with new RSA keys")
         self.sign("Generate and deal")
         self.sit("operator-1", "Holders", "佐藤 博")
         browser.press("Install a certificate")
@@ -142,7 +150,7 @@ class Month(Week):
         browser.go("Review")
         self.album.add("rename-review")
         self.sign()
-        self.sit("operator-2", "Inbox", "Rename")
+        self.sit("operator-2", "Rename")
         self.sign()
         self.sit("operator-1", "Holders")
         browser.expect("Hiroshi Kato")

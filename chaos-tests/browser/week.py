@@ -106,6 +106,15 @@ class Week:
         self.browser.fill("Passphrase", self.passphrase)
         self.browser.go(button)
 
+    def tick(self, text: str = "") -> None:
+        """Ticks the officer's rows with this text that the work list has left unticked."""
+        rows = "[...document.querySelectorAll('tr:has([type=checkbox]:not(:checked))')]"
+        texts = "it => [it.querySelector('label').innerText, it.innerText]"
+        for name, row in self.browser.ask(f"return {rows}.map({texts})"):
+            if text in row:
+                self.browser.tab_to(name.strip())
+                self.browser.keys(" " + TAB)
+
     def upload(self, name: str, lines: list[str]) -> None:
         """Chooses a list as Japanese Excel saves it."""
         (self.work / name).write_bytes("".join(line + "\r\n" for line in lines).encode("cp932"))
@@ -139,10 +148,10 @@ class Week:
         self.album.add("work")
         self.browser.go("Overview")
         self.album.add("overview-locked")
-        for label in ["Inbox", "Batches", "Lists", "Officers", "Audit"]:
+        for label in ["Batches", "Lists", "Officers", "Audit"]:
             self.browser.go(label)
             self.album.add(label.lower())
-        self.sit("security-1", "Applications", "Done")
+        self.sit("security-1", "Done", "Applications")
         self.album.add("applications")
         self.browser.go(self.browser.ask("return document.querySelector('td a').innerText"))
         self.album.add("application")
@@ -173,16 +182,16 @@ class Week:
         self.sign()
         browser.expect("wait", "in the inbox")
 
-        self.sit("security-2", "Inbox")
-        browser.expect("Needs my approval (1)", f"{DOCTORS} holders")
-        self.album.add("inbox-mine")
+        self.sit("security-2", "Approvals")
+        browser.expect("Your work (1)", f"{DOCTORS} holders")
+        self.album.add("work-approvals")
         browser.go("Enrol with new RSA keys")
         browser.ask("document.querySelectorAll('details').forEach(it => it.open = true)")
         browser.expect(*digests)
         self.sign()
         browser.expect("security-1 generates and deals")
 
-        self.sit("security-1", "Inbox", "Enrol with new RSA keys")
+        self.sit("security-1", "Enrol with new RSA keys")
         self.sign("Generate and deal")
         browser.expect("The cluster has applied it")
 
@@ -227,7 +236,7 @@ class Week:
         assert browser.save("Save the list for the CA", "revocations.csv").read_text().count("revoked key") == REVOKED
 
     def confirm_revocation(self) -> None:
-        self.sit("operator-2", "Inbox", "Revoke")
+        self.sit("operator-2", "Revoke")
         self.sign()
         self.browser.expect("The cluster has applied")
 
@@ -251,7 +260,7 @@ class Week:
         browser.expect("Suspended", "<b>産休</b> =1+1", "休職")
         browser.go("Review")
         self.sign()
-        self.sit("operator-2", "Inbox", "Resume")
+        self.sit("operator-2", "Resume")
         self.album.add("resume-review")
         self.sign()
         browser.expect("the resumption was applied", "she has no usable card")
@@ -306,7 +315,7 @@ class Week:
         browser.fill("Public key", re.findall(r'key = "(\S+)"', entry)[0])
         browser.go("Review")
         self.sign()
-        self.sit("security-2", "Inbox", "Change roster")
+        self.sit("security-2", "Change roster")
         self.album.add("inbox-order")
         self.sign()
         self.at_three_sites("inbox", "consent", self.reference(), "--yes")
@@ -319,7 +328,7 @@ class Week:
         self.start_console(key)
 
     def reference(self) -> str:
-        self.browser.go("Show in the inbox")
+        self.browser.go("Show the order")
         return str(self.browser.ask("return document.querySelector('#reference').innerText"))
 
     def lose_a_card(self) -> None:
@@ -330,19 +339,19 @@ class Week:
         browser.go("Show the holder")
         browser.go("Found: resume")
         self.sign()
-        self.sit("operator-3", "Inbox", "Resume card")
+        self.sit("operator-3", "Resume card")
         browser.press("Decline this order")
         browser.fill("Reason", "<b>本人に未確認</b>")
         browser.go("Review")
         self.sign("Decline")
         self.sit("operator-1", "Holders", "TRIAL Yakuzaishi", "Found: resume")
         self.sign()
-        self.sit("operator-3", "Inbox", "Resume card")
+        self.sit("operator-3", "Resume card")
         self.sign()
         browser.expect("The cluster has applied it")
-        self.sit("operator-1", "Inbox", "Done")
+        self.sit("operator-1", "Done")
         browser.expect("Declined")
-        self.album.add("inbox-done")
+        self.album.add("done")
 
     def audit(self) -> None:
         browser = self.browser

@@ -1,7 +1,7 @@
 //! The state that handlers share.
 
 use std::sync::Arc;
-use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::atomic::{AtomicU64, Ordering};
 
 use axum::response::{IntoResponse as _, Redirect, Response};
 use parking_lot::Mutex;
@@ -39,7 +39,7 @@ pub(crate) struct App {
     desk: Mutex<Desk>,
     /// The officer's grant to read the audit logs, once she has signed one.
     grant: Mutex<Option<Arc<Auditor>>>,
-    waiting: AtomicUsize,
+    waiting: AtomicU64,
     pub(crate) recount: Notify,
 }
 
@@ -57,7 +57,7 @@ impl App {
             jobs: Jobs::default(),
             desk: Mutex::new(config.desk),
             grant: Mutex::default(),
-            waiting: AtomicUsize::new(0),
+            waiting: AtomicU64::new(0),
             recount: Notify::new(),
         })
     }
@@ -88,7 +88,7 @@ impl App {
     }
 
     /// Returns the number of rows that waited for this officer when the work list was last read.
-    pub(crate) fn waiting(&self) -> usize {
+    pub(crate) fn waiting(&self) -> u64 {
         self.waiting.load(Ordering::Relaxed)
     }
 
@@ -96,7 +96,7 @@ impl App {
     pub(crate) async fn work(&self, extent: Extent) -> WorkList {
         let list = WorkList::read(&self.known_desk(), self.registrar.as_ref(), extent).await;
         if extent == Extent::First {
-            self.waiting.store(list.count_for(&self.officer.id), Ordering::Relaxed);
+            self.waiting.store(list.count_for(&self.officer.id).number(), Ordering::Relaxed);
         }
         list
     }

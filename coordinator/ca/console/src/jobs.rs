@@ -157,8 +157,11 @@ impl Done {
         Self { tone, ..self }
     }
 
+    /// Adds a part below the earlier ones.
     pub(crate) fn details(self, view: impl Fn(&Page) -> Markup + Send + Sync + 'static) -> Self {
-        Self { details: Some(Box::new(view)), ..self }
+        let earlier = self.details;
+        let both = move |page: &Page| maud::html! { @if let Some(earlier) = &earlier { (earlier(page)) } (view(page)) };
+        Self { details: Some(Box::new(both)), ..self }
     }
 
     pub(crate) fn download(mut self, name: impl Into<String>, bytes: impl Into<Bytes>) -> Self {

@@ -9,7 +9,7 @@
 //! 1. Foundations: `config`, `failure`, `fields` (queries and forms), `access` (who may call).
 //! 2. Rendering: `words`, `widgets`, `japanese` (orders in Japanese), `page` (the layout), `posted_form`.
 //! 3. State: `jobs`, `offers`, `app`, and `orders`, which turns a plan into an offer.
-//! 4. `pages`, one module for each tab, and `serve`, which starts everything.
+//! 4. `pages`, one module for each page, and `serve`, which starts everything.
 
 mod access;
 mod app;

@@ -3,10 +3,14 @@
 use std::collections::BTreeMap;
 
 use maud::{Markup, html};
+use warifu_application::{Application, Dossier};
+use warifu_desk::applications::purpose;
 use warifu_desk::directory::{self, HolderRow, Lookup};
+use warifu_desk::facts::applications::{carries_out, credentials_of};
 use warifu_desk::inbox::{Caveat, Item};
-use warifu_desk::orders::{HolderLookup, OrderFile, Review, awaits_backup, awaits_card_status};
+use warifu_desk::orders::{HolderLookup, OrderFile, Review, awaits_backup, awaits_card_status, runs_by_itself};
 use warifu_desk::person::Retirement;
+use warifu_desk::work::danger_of;
 use warifu_desk::{Approvers, Delivered, Desk, IfIncomplete, OrderPlan, Request, Silent, StopWait};
 use warifu_pages::{Explain as _, Language, Text, text};
 use warifu_protocol::description::{Description, NoSources, OrderKind};
@@ -24,6 +28,10 @@ use crate::{japanese, words};
 pub(crate) struct ShownOrder {
     pub(crate) kind: OrderKind,
     pub(crate) caution: Option<Text>,
+    /// True if it destroys a key, pins a CA or changes the cluster.
+    is_dangerous: bool,
+    /// The application that it carries out, if this machine has compared the two.
+    applicant: Option<(CredentialId, Text)>,
     pub(crate) review: Review,
     pub(crate) japanese: japanese::Reading,
     pub(crate) rules: Vec<ApprovalRule>,
@@ -50,7 +58,17 @@ impl ApprovalOffer {
     }
 
     /// Shows the orders that the key will sign.
-    pub(crate) async fn orders(mut self, desk: &Desk, orders: &[OrderFile]) -> Result<Self, Failure> {
+    pub(crate) async fn orders(self, desk: &Desk, orders: &[OrderFile]) -> Result<Self, Failure> {
+        Box::pin(self.orders_of(desk, orders, &[])).await
+    }
+
+    /// As [`Self::orders`]. The orders that carry out one of these verified applications are shown as one item.
+    pub(crate) async fn orders_of(
+        mut self,
+        desk: &Desk,
+        orders: &[OrderFile],
+        applications: &[Dossier],
+    ) -> Result<Self, Failure> {
         let is_final = |order: &OrderFile| order.0.body.command.stops().is_some_and(|(_, kind)| kind.may_destroy());
         if orders.iter().any(is_final) {
             self.is_dangerous = true;
@@ -64,7 +82,14 @@ impl ApprovalOffer {
             );
             return Err(Failure { text, ..error.into() });
         }
-        let shown = ShownOrder::of(desk, orders, &lookup);
+        let mut shown = ShownOrder::of(desk, orders, &lookup);
+        let applications = BTreeMap::from_iter(applications.iter().map(|dossier| (dossier.status.credential, dossier)));
+        for (one, OrderFile(order, _)) in shown.iter_mut().zip(orders) {
+            let [credential] = credentials_of(&order.body.command)[..] else { continue };
+            let dossier = applications.get(&credential).filter(|dossier| carries_out(&order.body.command, dossier));
+            one.applicant = dossier.map(|dossier| (credential, applicant(dossier)));
+        }
+        self.is_dangerous |= shown.iter().any(|order| order.is_dangerous);
         let warnings = Vec::from_iter(desk.agent_warning(orders));
         self = self.details(move |page| remarks(Tone::Warning, page.language, &warnings));
         if orders.iter().any(|order| desk.to_suspend(order).is_some()) {
@@ -99,6 +124,8 @@ impl ShownOrder {
             shown.push(Self {
                 kind: command.spec().kind,
                 caution,
+                is_dangerous: danger_of(command, &desk.cluster).is_some(),
+                applicant: None,
                 review,
                 japanese: reader.read(order),
                 rules,
@@ -108,6 +135,12 @@ impl ShownOrder {
         }
         shown
     }
+}
+
+fn applicant(dossier: &Dossier) -> Text {
+    let Application { name, latin_name, licence, registration_number: number, .. } = &dossier.application;
+    let ((title_ja, title_en), (ja, en)) = (licence.texts(), purpose(dossier));
+    text!("{name}（{latin_name}）、{title_ja} {number}：{ja}", "{name} ({latin_name}), {title_en} {number}: {en}")
 }
 
 fn suspension_notice(page: &Page) -> Markup {
@@ -120,7 +153,7 @@ fn suspension_notice(page: &Page) -> Markup {
 
 pub(crate) fn suspended_text() -> Text {
     text!(
-        "一時停止しましたが、まだ永久停止していません。別の担当者が承認箱で承認すると、永久停止します。",
+        "一時停止しましたが、まだ永久停止していません。別の担当者が作業一覧で承認すると、永久停止します。",
         "Suspended, not revoked. The revocation waits in the inbox for another officer's approval.",
     )
 }
@@ -138,11 +171,18 @@ pub(crate) async fn holders_of(desk: &Desk, credentials: &[CredentialId]) -> BTr
 /// Renders every order in full, after a summary by kind, so that none can hide in a long batch.
 pub(crate) fn view(page: &Page, orders: &[ShownOrder], is_to_sign: bool) -> Markup {
     let mut kinds = BTreeMap::<(OrderKind, String), usize>::new();
-    let mut cautions = BTreeMap::new();
+    let (mut cautions, mut items, mut places) = (BTreeMap::new(), Vec::<Vec<&ShownOrder>>::new(), BTreeMap::new());
     for order in orders {
+        match order.applicant.as_ref().map(|(credential, _)| *places.entry(credential).or_insert(items.len())) {
+            Some(place) if place < items.len() => items[place].push(order),
+            _ => items.push(vec![order]),
+        }
         *kinds.entry((order.kind, words::needs(page.language, &order.rules, order.sites))).or_default() += 1;
         if let Some(caution) = &order.caution {
-            cautions.insert((order.kind, &caution.en), caution);
+            cautions.insert(
+                (order.kind, &caution.en),
+                (if order.is_dangerous { Tone::Bad } else { Tone::Warning }, caution),
+            );
         }
     }
     let totals = kinds.iter().map(|((kind, needs), count)| {
@@ -152,11 +192,36 @@ pub(crate) fn view(page: &Page, orders: &[ShownOrder], is_to_sign: bool) -> Mark
         h2 #orders { @if is_to_sign { (page.t("あなたの鍵が署名する内容", "What your key will sign")) } @else { (page.t("指示の内容", "The orders")) } }
         (table(&page.t(["指示", "件数", "必要な承認"], ["Order", "Count", "Needs"]), totals))
         @if is_to_sign {
-            @for caution in cautions.values() { (banner(Tone::Warning, &page.say(caution))) }
+            @for (tone, caution) in cautions.values() { (banner(*tone, &page.say(caution))) }
             @if orders.len() > ORDERS_ON_A_SCREEN { p { a href="#approve" { (page.t("承認欄へ移動", "Go to the approval")) } } }
         }
         div.card.signed {
-            @for order in orders { (one_order(page, order)) }
+            @for item in &items {
+                @if let Some((_, applicant)) = &item[0].applicant { (one_applicant(page, applicant, item)) } @else { (one_order(page, item[0])) }
+            }
+        }
+    }
+}
+
+/// Renders an application's orders as one item. No warning is folded away.
+fn one_applicant(page: &Page, applicant: &Text, orders: &[&ShownOrder]) -> Markup {
+    html! {
+        section {
+            h3 { (page.say(applicant)) }
+            div.summary { @for (place, order) in orders.iter().enumerate() { @if place > 0 { " + " } (page.say(&order.kind.title())) } }
+            @for ShownOrder { review, japanese, .. } in orders {
+                (words::key_notes(page.language, &review.keys))
+                @let warnings = page.t(&japanese.warnings, &review.warnings);
+                @if !warnings.is_empty() { (banner(Tone::Warning, &lines(warnings))) }
+            }
+            details.aside {
+                summary { (page.t("指示の全文", "The orders in full")) }
+                @for ShownOrder { review, japanese, .. } in orders {
+                    @if page.language == Language::Japanese { div.summary { (lines(&japanese.description)) } }
+                    div.text lang="en" { (lines(review.description.iter().chain(&review.holders))) }
+                    p.quiet { "SHA-256 " code.digest { (review.digest) } }
+                }
+            }
         }
     }
 }
@@ -246,7 +311,7 @@ pub(crate) fn outcome(items: &[Item]) -> Done {
         ),
         InboxState::Waiting if is_unstopped => text!(
             "まだ停止しておらず、署名できる状態です。権限のある担当者に、すぐに承認を依頼してください。",
-            "NOT STOPPED YET: signing goes on. Ask an officer with the right role to approve it in the inbox at once.",
+            "NOT STOPPED YET: signing goes on. Ask an officer with the right role to approve it in the work list at once.",
         ),
         InboxState::Outdated { .. } | InboxState::Blocked { .. } => worst.order_status().text(),
         InboxState::Done { .. } => applied_text(),
@@ -255,12 +320,12 @@ pub(crate) fn outcome(items: &[Item]) -> Done {
             "You have signed. The order waits in the inbox for the remaining approvals.",
         ),
         InboxState::Dealing { dealer, .. } => text!(
-            "承認がそろいました。次に {dealer} が承認箱から鍵を生成して配布します。",
-            "The order is approved. Next, {dealer} generates and deals the keys from the inbox.",
+            "承認がそろいました。次に {dealer} が作業一覧から鍵を生成して配布します。",
+            "The order is approved. Next, {dealer} generates and deals the keys from the work list.",
         ),
         other => state(other).1,
     };
-    let link = text!("承認箱で見る", "Show in the inbox");
+    let link = text!("指示を見る", "Show the order");
     let tone = if is_unstopped { Tone::Bad } else { state(&worst.state).0 };
     let (tone, text) = match Caveat::worst(items.iter().filter_map(|item| item.caveat.as_ref())) {
         None => (tone, text),
@@ -282,6 +347,7 @@ pub(crate) fn state(state: &InboxState) -> (Tone, Text) {
         _ if awaits_card_status(state) => {
             (Tone::Info, text!("カードの状態の確認待ち", "Waiting for the card's status"))
         }
+        _ if runs_by_itself(state) => (Tone::Info, text!("CRL 待ち", "Waiting for a CRL")),
         InboxState::Blocked { .. } => (Tone::Bad, text!("適用できません", "Blocked")),
         InboxState::Outdated { .. } => (Tone::Warning, text!("対象が変更済み", "Outdated")),
         InboxState::Done { .. } => (Tone::Good, text!("完了", "Done")),

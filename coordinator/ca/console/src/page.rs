@@ -1,11 +1,13 @@
 //! The layout that all pages share.
 
+use std::sync::Arc;
+
 use axum::extract::FromRequestParts;
 use axum::response::{IntoResponse as _, Response};
 use http::request::Parts;
 use maud::{DOCTYPE, Markup, PreEscaped, html};
 use warifu_pages::{Language, Text};
-use warifu_protocol::{OfficerEntry, UnixMillis};
+use warifu_protocol::{ClusterRecord, CommandClass, OfficerEntry, OfficerRole, OrderCommand, UnixMillis};
 
 use crate::failure::Failure;
 use crate::fields::Fields;
@@ -17,6 +19,8 @@ use crate::words;
 pub(crate) struct Page {
     pub(crate) language: Language,
     pub(crate) officer: OfficerEntry,
+    /// The latest roster that was verified, whose policy says what she can do.
+    pub(crate) cluster: Arc<ClusterRecord>,
     pub(crate) form_token: String,
     /// The beginning of all addresses. Views write them without it, and the layout adds it.
     pub(crate) root: String,
@@ -24,7 +28,7 @@ pub(crate) struct Page {
     pub(crate) path: String,
     pub(crate) query: Fields,
     /// Rows of the work list that wait for this officer, as last counted.
-    pub(crate) waiting: usize,
+    pub(crate) waiting: u64,
     pub(crate) now: UnixMillis,
 }
 
@@ -36,8 +40,6 @@ pub(crate) type View = Box<dyn Fn(&Page) -> Markup + Send + Sync>;
 pub(crate) enum Tab {
     Work,
     Overview,
-    Inbox,
-    Applications,
     Holders,
     Batches,
     Lists,
@@ -50,8 +52,6 @@ impl Tab {
     const ALL: &[(Self, &str, &str, &str, &str)] = &[
         (Self::Work, "/", "作業一覧", "Work list", "M3 7l2 2 4-4M3 17l2 2 4-4M13 7h8M13 17h8"),
         (Self::Overview, "/overview", "概況", "Overview", "M3 12h4l3-8 4 16 3-8h4"),
-        (Self::Inbox, "/inbox", "承認箱", "Inbox", "M3 13l3-8h12l3 8v6H3zM3 13h5l1 3h6l1-3h5"),
-        (Self::Applications, "/applications", "申請", "Applications", "M6 3h9l4 4v14H6zM9 12h7M9 16h7"),
         (Self::Holders, "/holders", "加入者", "Holders", "M12 4a4 4 0 100 8 4 4 0 000-8zM4 20c1-6 15-6 16 0"),
         (Self::Batches, "/batches", "一括処理", "Batches", "M12 3l9 5-9 5-9-5zM3 12l9 5 9-5M3 16l9 5 9-5"),
         (Self::Lists, "/lists/sessions", "一覧", "Lists", "M9 6h12M9 12h12M9 18h12M4 6h1M4 12h1M4 18h1"),
@@ -68,6 +68,26 @@ impl Page {
     /// Returns the text in this page's language.
     pub(crate) fn t<T>(&self, japanese: T, english: T) -> T {
         self.language.pick(japanese, english)
+    }
+
+    /// Returns true if her role approves orders of this class. A page offers her no other action.
+    pub(crate) fn can(&self, class: CommandClass) -> bool {
+        self.cluster.role_approves(self.officer.role, class)
+    }
+
+    /// Returns true if her role approves a first key of a kind that the key rules allow.
+    pub(crate) fn can_enrol(&self) -> bool {
+        self.can(OrderCommand::GenerateRsaKeys { enrolments: Vec::new(), bits: 0 }.class())
+            || (self.cluster.key_rules().dealers && self.can(CommandClass::Import))
+            || (self.cluster.key_rules().ed25519 && self.can(CommandClass::Enrol))
+    }
+
+    fn has(&self, tab: Tab) -> bool {
+        match tab {
+            Tab::Batches => self.can_enrol() || CommandClass::ALL.into_iter().any(|class| self.can(class)),
+            Tab::Audit => self.officer.role != OfficerRole::Operator,
+            _ => true,
+        }
     }
 
     /// Renders a text that may contain users' input.
@@ -119,7 +139,7 @@ impl Page {
             header {
                 a.brand href="/" { span.mark aria-hidden="true" { "割" } "Warifu" }
                 nav aria-label=(self.t("メニュー", "Main")) {
-                    @for &(this, path, japanese, english, icon) in Tab::ALL {
+                    @for &(this, path, japanese, english, icon) in Tab::ALL.iter().filter(|row| self.has(row.0)) {
                         a href=(path) aria-current=[(Some(this) == tab).then_some("page")] {
                             svg viewBox="0 0 24 24" aria-hidden="true" { path d=(icon) {} }
                             (self.t(japanese, english))

@@ -99,17 +99,6 @@ pub(crate) fn input(label: &str, kind: &str, name: &str, query: &Fields) -> Mark
     html! { label.field { (label) input type=(kind) name=(name) value=(query.text(name)); } }
 }
 
-/// Renders a search for the field `q`, which keeps the field `kept` of the query.
-pub(crate) fn search(language: Language, query: &Fields, kept: &str) -> Markup {
-    html! {
-        form.actions.spaced.narrow role="search" {
-            input type="hidden" name=(kept) value=(query.text(kept));
-            (input(language.pick("氏名、番号、ID", "Name, number or identifier"), "search", "q", query))
-            button.secondary { (language.pick("検索", "Search")) }
-        }
-    }
-}
-
 /// Renders one banner with a line for each text, or nothing.
 pub(crate) fn remarks(tone: Tone, language: Language, texts: &[Text]) -> Markup {
     let content = html! {

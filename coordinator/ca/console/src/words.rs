@@ -67,7 +67,21 @@ pub(crate) fn key_notes(language: Language, notes: &[KeyNote]) -> Markup {
     html! {
         @for note in notes {
             @let text = plain(&note.localize(language));
-            @if note.is_warning() { (banner(Tone::Warning, &text)) } @else { p { (text) } }
+            @if note.is_warning() { (banner(tone_of(note), &text)) } @else { p { (text) } }
         }
+    }
+}
+
+/// A reason not to sign must not look like a remark on what comes next.
+const fn tone_of(note: &KeyNote) -> Tone {
+    match note {
+        KeyNote::OtherHolder { .. }
+        | KeyNote::NotTheNextKey { .. }
+        | KeyNote::WrongCertificate { .. }
+        | KeyNote::SameKeyWhileSuspended
+        | KeyNote::Leaked { .. }
+        | KeyNote::UnknownKeyLeaked { .. } => Tone::Bad,
+        KeyNote::StaysSuspended | KeyNote::WillOweRevocation | KeyNote::Past2030 | KeyNote::Still2048 => Tone::Info,
+        _ => Tone::Warning,
     }
 }

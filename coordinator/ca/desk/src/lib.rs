@@ -40,6 +40,7 @@ pub mod directory;
 pub mod generation;
 pub mod genesis;
 pub mod inbox;
+mod lists;
 pub mod new_ca;
 pub mod orders;
 pub mod person;

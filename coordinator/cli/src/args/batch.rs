@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use warifu_client::error::ErrorKind;
 use warifu_client::files::{self, MODE_PERSONAL, MODE_SECRET};
 use warifu_desk::IfIncomplete;
-use warifu_desk::batch::{BatchError, BatchRequest, Line, List, Report, Status};
+use warifu_desk::batch::{BatchError, BatchRequest, Line, List, Reading, Report, Status};
 use warifu_desk::directory::csv;
 use warifu_desk::inbox::{Caveat, Inbox};
 use warifu_desk::receipts::ReceiptsFile;
@@ -78,13 +78,13 @@ impl BatchArgs {
         self.check_report_file()?;
         let inbox = Inbox::for_orders(&order.desk()?, request.is_stopping()).await?;
         let desk = inbox.desk();
-        let batch = desk.plan_batch(request, &console).await?;
-        if let Some(reading) = batch.reading.as_ref().filter(|_| batch.lines.iter().any(|line| line.line.is_some())) {
-            console.print(format!("the list was read as {reading}"));
-        }
+        let mut batch = desk.plan_batch(request, &console).await?;
+        // The options of a single object become a list too, whose reading says nothing.
+        batch.reading.take_if(|_| batch.lines.iter().all(|line| line.line.is_none()));
+        Self::print_reading(batch.reading.as_ref(), console);
         desk.agent_warning(batch.plan.orders()).iter().for_each(|text| console.warn(&text.en));
         if self.ends_with_plan(&batch.lines) {
-            return self.conclude_plan(batch.lines.clone(), console).map(|()| batch.lines);
+            return self.conclude_plan(batch.lines.clone(), batch.reading, console).map(|()| batch.lines);
         }
         batch.descriptions().iter().for_each(|line| console.print(line));
         let planned = Report::of(batch.lines.clone());
@@ -104,6 +104,13 @@ impl BatchArgs {
         concluded.map(|()| report.lines)
     }
 
+    pub(crate) fn print_reading(reading: Option<&Reading>, console: Console) {
+        if let Some(reading) = reading {
+            console.print(format!("the list was read as {}", reading.format));
+            reading.remarks().iter().for_each(|remark| console.print(&remark.en));
+        }
+    }
+
     /// Returns true if nothing is to be done after planning.
     pub(crate) fn ends_with_plan(&self, lines: &[Line]) -> bool {
         let has = |status| lines.iter().any(|line| line.status == status);
@@ -111,8 +118,13 @@ impl BatchArgs {
     }
 
     /// Reports a batch that ends with its plan. If invalid lines end it, the table shows only those.
-    pub(crate) fn conclude_plan(&self, lines: Vec<Line>, console: Console) -> Result<(), CommandError> {
-        let report = Report::of(lines);
+    pub(crate) fn conclude_plan(
+        &self,
+        lines: Vec<Line>,
+        columns: Option<Reading>,
+        console: Console,
+    ) -> Result<(), CommandError> {
+        let report = Report { columns, ..Report::of(lines) };
         let (invalid, valid) = (report.count(Status::Invalid), report.count(Status::Planned));
         let is_shown = |line: &&Line| self.dry_run || invalid == 0 || line.status == Status::Invalid;
         let footer = format!("{}; nothing was changed", report.summary());
@@ -128,8 +140,7 @@ impl BatchArgs {
             console.print("next, the other officers run: warifu officer inbox approve --key KEY");
         }
         if report.count(Status::AwaitsBackup) > 0 {
-            console
-                .print("the present keys sign until then; run the same command after the sites' next backup to check");
+            console.print("nothing changes until then; run the same command after the sites' next backup to check");
         }
         self.write_report(report)?;
         verdict(report)
@@ -149,7 +160,7 @@ impl BatchArgs {
 
 fn verdict(report: &Report) -> Result<(), CommandError> {
     let open = report.count(Status::Unknown) + report.count(Status::NotSent);
-    let refused = report.count(Status::Failed) + report.count(Status::Invalid);
+    let refused = report.count(Status::Blocked) + report.count(Status::Failed) + report.count(Status::Invalid);
     let kind = if open > 0 { ErrorKind::Unknown } else { ErrorKind::Refused };
     match open + refused {
         0 if report.count(Status::Suspended) > 0 => Err(Caveat::Suspended.into()),

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use serde::Serialize;
 use warifu_desk::inbox::{Caveat, InboxState, Item, Reference, is_shown_in_full};
-use warifu_desk::orders::{awaits_backup, awaits_card_status};
+use warifu_desk::orders::runs_by_itself;
 use warifu_protocol::{OfficerEntry, printable};
 
 use super::order::NewCredential;
@@ -46,8 +46,7 @@ pub(crate) fn conclude(items: &[Item], console: Console) -> Result<(), CommandEr
     let has_failed = |item: &&Item| {
         use InboxState::{Blocked, Declined, Expired, Outdated};
         matches!(item.state, Blocked { .. } | Outdated { .. } | Declined { .. } | Expired)
-            && !awaits_backup(&item.state)
-            && !awaits_card_status(&item.state)
+            && !runs_by_itself(&item.state)
     };
     match items.iter().filter(has_failed).count() {
         0 => Caveat::worst(items.iter().filter_map(|item| item.caveat.as_ref())).map_or(Ok(()), |one| Err(one.into())),

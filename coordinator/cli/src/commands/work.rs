@@ -3,7 +3,7 @@
 use serde::Serialize;
 use warifu_application::ReceiptNumber;
 use warifu_client::clock::now;
-use warifu_desk::work::{Extent, Gap, Row, Target, WorkList};
+use warifu_desk::work::{Count, Extent, Gap, Row, Target, WorkList};
 use warifu_protocol::{Name, Reference, UnixMillis};
 
 use super::registrar::ApprovalBatchArgs;
@@ -26,7 +26,7 @@ pub(crate) struct WorkArgs {
     #[arg(long = "for", value_name = "OFFICER")]
     officer: Option<Name>,
 
-    /// List every row [default: the first of each kind]
+    /// List every row [default: the most urgent of each kind]
     #[arg(long)]
     all: bool,
 
@@ -53,6 +53,10 @@ enum WorkAction {
 #[derive(Serialize)]
 struct Output {
     rows: Vec<Line>,
+    /// The number of rows of the whole list, including those that are not printed.
+    total: u64,
+    /// `exact`, `at-most` or `at-least`.
+    total_is: &'static str,
     complete: bool,
     /// The reasons why it is not complete.
     missing: Vec<String>,
@@ -61,12 +65,15 @@ struct Output {
 #[derive(Serialize)]
 struct Line {
     kind: &'static str,
-    /// A receipt number, an inbox reference, a credential or a node.
+    /// A receipt number, an inbox reference, a credential, a node or the roster.
     reference: String,
     holder: Option<Name>,
     name: Option<String>,
     owed: String,
     details: Vec<String>,
+    /// The reason why `work do` takes it only if it is named.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    caution: Option<String>,
     by: String,
     officers: Vec<Name>,
     since: Option<UnixMillis>,
@@ -89,14 +96,22 @@ pub(crate) async fn run(args: WorkArgs) -> Result<Exit, CommandError> {
     }
     let registrar = args.registrar.optional(&args.connection)?;
     let extent = if args.all { Extent::Whole } else { Extent::First };
-    let WorkList { mut rows, gaps } = WorkList::read(&desk, registrar.as_ref(), extent).await;
+    let list = WorkList::read(&desk, registrar.as_ref(), extent).await;
+    let total = args.officer.as_ref().map_or_else(|| list.total(), |officer| list.count_for(officer));
+    let WorkList { mut rows, gaps, .. } = list;
     rows.retain(|row| args.officer.as_ref().is_none_or(|officer| row.is_for(officer)));
     let output = Output {
         rows: rows.into_iter().map(Line::of).collect(),
+        total: total.number(),
+        total_is: match total {
+            Count::Exactly(_) => "exact",
+            Count::AtMost(_) => "at-most",
+            Count::AtLeast(_) => "at-least",
+        },
         complete: gaps.is_empty(),
         missing: gaps.iter().map(|gap| gap.text().en).collect(),
     };
-    console.data(&output, || output.text());
+    console.data(&output, || output.text(total));
     if gaps.iter().any(|gap| matches!(gap, Gap::More { .. })) {
         console.hint("pass `--all` for every row");
     }
@@ -104,11 +119,13 @@ pub(crate) async fn run(args: WorkArgs) -> Result<Exit, CommandError> {
 }
 
 impl Output {
-    fn text(&self) -> String {
+    fn text(&self, total: Count) -> String {
         let header = ["person", "what is owed", "by whom", "by when (JST)", "reference"];
         let rows = (!self.rows.is_empty()).then(|| table(header, self.rows.iter().map(Line::cells)));
-        let count =
-            format!("{} row(s){}", self.rows.len(), if self.complete { "" } else { "; THE LIST IS INCOMPLETE" });
+        let count = match (self.rows.len(), self.complete) {
+            (shown, true) => format!("{shown} row(s)"),
+            (shown, false) => format!("{shown} of {} row(s); THE LIST IS INCOMPLETE", total.text().en),
+        };
         Vec::from_iter(rows.into_iter().chain([count]).chain(self.missing.iter().cloned())).join("\n")
     }
 }
@@ -124,11 +141,13 @@ impl Line {
                 Target::Batch(id) => Reference::of(id).to_string(),
                 Target::Holder(credential, _) => credential.to_string(),
                 Target::Site(node) => format!("node {node}"),
+                Target::Roster => "roster".to_owned(),
             },
             holder,
             name,
             owed: row.owed.en,
             details: row.details.into_iter().map(|detail| detail.en).collect(),
+            caution: row.caution.map(|caution| caution.en),
             by: row.by.text().en,
             officers: row.by.officers().iter().map(|officer| officer.id.clone()).collect(),
             since: row.since,
@@ -139,7 +158,8 @@ impl Line {
 
     fn cells(&self) -> [String; 5] {
         let person = self.name.as_ref().zip(self.holder.as_ref()).map(|(name, holder)| format!("{name} ({holder})"));
-        let owed = Vec::from_iter([&self.owed].into_iter().chain(&self.details).cloned()).join("; ");
+        let owed =
+            Vec::from_iter([&self.owed].into_iter().chain(&self.caution).chain(&self.details).cloned()).join("; ");
         let due =
             self.due.map(warifu_report::japan_time).unwrap_or_default() + if self.overdue { " OVERDUE" } else { "" };
         [person.unwrap_or_default(), owed, self.by.clone(), due, self.reference.clone()]

@@ -81,6 +81,28 @@ async fn repeated_directory_import_takes_only_new_keys() -> anyhow::Result<()> {
     bad_files_are_named_at_once_and_can_be_skipped(&run, &keys).await
 }
 
+#[tokio::test(flavor = "multi_thread")]
+async fn imported_names_are_kept_and_a_search_says_what_it_leaves_out() -> anyhow::Result<()> {
+    let run = running().await?;
+    deposit(&run, &run.path("keys"), "dr-1")?;
+    let preview = run.json("credential import --rsa-key keys --dry-run")?;
+    let [name, number] =
+        ["common_name", "serial_number"].map(|field| preview["to_import"][0]["subject"][field].clone());
+    run.write(
+        "list.csv",
+        format!("holder,cn,serial,氏名,フリガナ,電話\ndr-1,{name},{number},髙橋 花子,タカハシ ハナコ,1\n"),
+    )?;
+    run.ends(0, "credential import --rsa-key keys --key-list list.csv +2 +3")?.out_has("not compared: `電話`\n")?;
+    let found = warifu_testkit::eventually(async || {
+        let found = run.json("credential find たかはし --origin imported")?;
+        ensure!(found["total"] == 1, "{found}");
+        Ok(found)
+    });
+    must_contain(&found.await?["left_out"].to_string(), &["revoked and destroyed"])?;
+    ensure!(run.json("credential find --origin imported --state active,revoked")?["left_out"].is_null());
+    Ok(())
+}
+
 /// `keys` has the keys of dr-1 and dr-3, which are in use, and another one than the cluster's for dr-2.
 async fn bad_files_are_named_at_once_and_can_be_skipped(run: &Running, keys: &Path) -> anyhow::Result<()> {
     for holder in ["dr-5", "dr-6", "dr-7"] {

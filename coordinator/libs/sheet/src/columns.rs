@@ -106,14 +106,15 @@ const COUNTRY: Column = Column {
 pub struct Column {
     /// The names that clearly mean this column. Messages use the first.
     pub plain: &'static [&'static str],
-    /// The names that mean it only if no column has a plain name.
+    /// The names that mean it only if no column has a plain name. For a further column, one that begins with `*` stands for
+    /// every name with that ending.
     pub vague: &'static [&'static str],
     pub is_required: bool,
     /// True if a value that a spreadsheet has reformatted could identify something else.
     pub is_identifier: bool,
 }
 
-const PASSPHRASE: Column = Column {
+pub(crate) const PASSPHRASE: Column = Column {
     plain: &["passphrase", "パスフレーズ"],
     vague: &["password", "パスワード"],
     is_required: true,
@@ -188,7 +189,8 @@ impl Column {
     /// Returns true if a header's cell has any name of this column, except one that a row counter may have.
     pub(crate) fn is_named(&self, cell: &str) -> bool {
         let name = key(cell);
-        !NUMBER_NAMES.0.contains(&name.as_str()) && self.plain.iter().chain(self.vague).any(|word| key(word) == name)
+        let fits = |word: &&str| if word.starts_with('*') { name.ends_with(&key(word)) } else { key(word) == name };
+        !NUMBER_NAMES.0.contains(&name.as_str()) && self.plain.iter().chain(self.vague).any(fits)
     }
 
     /// Returns the indices of the cells that have a plain name of this column, or else of those that have a vague one.
@@ -217,6 +219,20 @@ pub(crate) fn may_count_lines(header: &Row, columns: &Columns) -> bool {
 /// Returns true if any cell is the name of a required column.
 pub(crate) fn has_header_word(row: &Row) -> bool {
     [&HOLDER, &COMMON_NAME, &SERIAL_NUMBER].into_iter().any(|column| !column.places(row).is_empty())
+}
+
+/// Names a column by its header, or else by its number. A value is never shown, because it may be a passphrase.
+pub(crate) fn label(title: Option<&Row>, place: usize) -> String {
+    let header = title.and_then(|title| title.cells.get(place)).map(plain).filter(|cell| !cell.is_empty());
+    header.unwrap_or_else(|| format!("#{}", place + 1))
+}
+
+/// Names the columns that have a header or a value, and are not `used`.
+pub(crate) fn unused_labels(title: Option<&Row>, width: usize, used: impl Fn(usize) -> bool) -> Vec<String> {
+    let headers =
+        title.into_iter().flat_map(|title| title.cells.iter().map(plain)).chain(std::iter::repeat(String::new()));
+    let unused = headers.take(width.max(title.map_or(0, Row::filled))).enumerate().filter(|(place, _)| !used(*place));
+    unused.map(|(place, header)| if header.is_empty() { label(None, place) } else { header }).collect()
 }
 
 /// Formats the cells of a row for a message.

@@ -4,7 +4,10 @@ use warifu_pages::{Explain as _, Text, glossary, text};
 use warifu_protocol::{Name, SubjectField, SubjectFields, SubjectFieldsError};
 
 use crate::cell::{damaged, is_error, is_nothing, plain};
-use crate::columns::{Columns, WITHOUT_HEADER, find_holder_header, has_header_word, may_count_lines, quoted_cells};
+use crate::columns::{
+    Columns, PASSPHRASE, WITHOUT_HEADER, find_holder_header, has_header_word, may_count_lines, quoted_cells,
+    unused_labels,
+};
 use crate::error::{LineFault, ListError, RowFault};
 use crate::table::{LINES_MAX, Row, rows, split_best};
 use crate::text::{Format, decode};
@@ -18,6 +21,8 @@ pub struct HolderList {
     pub faults: Vec<LineFault>,
     /// A description of the encoding, separator and columns, for the approving officer.
     pub reading: String,
+    /// The headers of the columns that were not read.
+    pub ignored: Vec<String>,
 }
 
 /// One holder of a list.
@@ -78,7 +83,12 @@ pub fn read_holders_up_to(bytes: &[u8], as_written: bool, max: usize) -> Result<
             Err(reason) => faults.push(LineFault { line: line.number, reason }),
         }
     }
-    Ok(HolderList { holders, faults, reading: describe_format(&format, separator, title, &columns) })
+    let Columns { holder, common_name, serial_number, organization, country } = columns;
+    let used = [Some(holder), Some(common_name), Some(serial_number), organization, country];
+    let mut ignored = unused_labels(title, 0, |place| used.contains(&Some(place)));
+    // `read_passphrases` reads that column.
+    ignored.retain(|header| !PASSPHRASE.is_named(header));
+    Ok(HolderList { holders, faults, reading: describe_format(&format, separator, title, &columns), ignored })
 }
 
 struct Table {

@@ -3,7 +3,7 @@
 use warifu_pages::Text;
 
 use crate::cell::{damaged, is_error, is_nothing, plain};
-use crate::columns::{COMMON_NAME, Column, SERIAL_NUMBER, find_header, position_of};
+use crate::columns::{COMMON_NAME, Column, SERIAL_NUMBER, find_header, label, position_of, unused_labels};
 use crate::error::{ListError, RowFault};
 use crate::output::FORMULA_STARTS;
 use crate::table::{HEADER_ROWS_MAX, LINES_MAX, Row, SEPARATORS, each_row, split_best};
@@ -17,6 +17,10 @@ pub struct Sheet<const N: usize> {
     pub has_header: bool,
     /// A description of the encoding and the columns, for the approving officer.
     pub reading: String,
+    /// The headers of the columns that are in [`SheetRow::further`]. A column without one has its number, such as `#2`.
+    pub further: Vec<String>,
+    /// Those of the columns that were not read.
+    pub ignored: Vec<String>,
 }
 
 /// One row of a list.
@@ -50,16 +54,20 @@ pub fn read_sheet_with<const N: usize>(
     layout.listed().enumerate().try_for_each(|(place, row)| {
         if place < LINES_MAX { row.map(drop) } else { Err(ListError::TooLong { max: LINES_MAX }) }
     })?;
-    let mut rows = Vec::from_iter(layout.listed().flatten().map(|row| layout.values(&row)));
+    let mut width = 0;
+    let listed = layout.listed().flatten().inspect(|row| width = width.max(row.filled()));
+    let mut rows = Vec::from_iter(listed.map(|row| layout.values(&row)));
     layout.check(&mut rows, as_written);
     let title = layout.title.as_ref();
     let used = columns.iter().zip(layout.positions).filter_map(|(column, position)| match title {
         Some(title) => Some(format!("{} from `{}`", column.name(), plain(title.cells.get(position?)?))),
-        None => Some(column.name().to_owned()),
+        None => Some(format!("{} from `{}`", column.name(), label(None, position.filter(|place| *place < width)?))),
     });
     let source = title.map_or_else(|| "without a header".to_owned(), |title| format!("header in line {}", title.line));
     let reading = format!("{format}, {source}: {}", used.collect::<Vec<_>>().join(", "));
-    Ok(Sheet { rows, has_header: title.is_some(), reading })
+    let further = layout.further.iter().map(|(_, place)| label(title, *place)).collect();
+    let is_used = |place| layout.positions.contains(&Some(place)) || layout.further.iter().any(|one| one.1 == place);
+    Ok(Sheet { rows, has_header: title.is_some(), reading, further, ignored: unused_labels(title, width, is_used) })
 }
 
 /// As [`read_sheet_with`], for a list that is too long to keep: it hands on one row at a time, and compares no rows.
@@ -252,6 +260,23 @@ mod tests {
         for form in forms {
             assert_eq!(read(&form), expected, "{}", String::from_utf8_lossy(&form));
         }
+    }
+
+    #[test]
+    fn every_column_is_either_read_or_named_as_ignored() {
+        const NAME: Column = Column { plain: &["name"], vague: &["*氏名"], ..WHY };
+        let columns = |text: &str| {
+            let sheet = read_sheet_with(text.as_bytes(), [&ID], &[&NAME], false).expect("a list");
+            [sheet.further.join("|"), sheet.ignored.join("|")]
+        };
+        assert_eq!(
+            columns("退職者 氏名,id,Employee name,,氏名の備考,\na,h-1,b,c,d,"),
+            ["退職者 氏名", "Employee name|#4|氏名の備考"]
+        );
+        assert_eq!(columns("h-1\nh-2,Hanako"), ["", "#2"]);
+        assert_eq!(columns("h-1,Hanako,123,x"), ["#2|#3", "#4"]);
+        let many = columns(&format!("id{}\nh-1", ",氏名".repeat(FURTHER_MAX + 1)));
+        assert_eq!(many[1], "氏名");
     }
 
     #[test]

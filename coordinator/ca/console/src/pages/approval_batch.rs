@@ -8,6 +8,7 @@ use axum::extract::State;
 use axum::routing::post;
 use maud::{Markup, html};
 use warifu_desk::applications::{ApprovalBatch, Choice, Outcome, Row, RowState};
+use warifu_desk::work::{Extent, Target};
 use warifu_pages::{Text, notes, text};
 use warifu_protocol::{Note, Sha256};
 
@@ -26,14 +27,33 @@ pub(super) fn routes() -> Router<Arc<App>> {
     Router::new().route("/sitting", post(begin))
 }
 
+/// Rows of other pages that one approval batch takes, since one page shows all its orders. The rest stay in the list.
+pub(super) const OTHER_ROWS_MAX: usize = 1_000;
+
 async fn begin(State(app): State<Arc<App>>, form: PostedForm) -> Reply {
-    let choice = Choice { applications: ticked(&form, "application")?, batches: ticked(&form, "batch")? };
+    let mut choice = Choice { applications: ticked(&form, "application")?, batches: ticked(&form, "batch")? };
+    if !form.text("others").is_empty() {
+        let list = app.work(Extent::Signatures { has_stop: false }).await;
+        if let Some(gap) = list.gaps.iter().find(|gap| gap.is_failure()) {
+            return Err(Failure::input(gap.text()));
+        }
+        let (shown, topic) = (ticked(&form, "shown")?, form.text("topic"));
+        let is_other = |target| matches!(target, Target::Application(id) | Target::Batch(id) if !shown.contains(&id));
+        let own = list.rows.iter().filter(|row| row.is_routine_for(&app.officer.id) && is_other(row.target));
+        for row in own.filter(|row| topic.is_empty() || row.topic.word() == topic).take(OTHER_ROWS_MAX) {
+            match row.target {
+                Target::Application(id) => choice.applications.extend([id]),
+                Target::Batch(id) => choice.batches.extend([id]),
+                Target::Holder(..) | Target::Site(_) | Target::Roster => {}
+            }
+        }
+    }
     if choice.applications.is_empty() && choice.batches.is_empty() {
         return Err(Failure::input(text!("処理する行を選択してください。", "Choose at least one row.")));
     }
     let approval_batch =
         ApprovalBatch::of_rows(app.inbox().await?, app.registrar.clone(), &choice, &app.officer).await?;
-    offer(&app, Tab::Work, text!("まとめて承認", "Approval batch"), approval_batch, None).await
+    offer(&app, text!("まとめて承認", "Approval batch"), approval_batch, None).await
 }
 
 fn ticked(form: &PostedForm, name: &str) -> Result<BTreeSet<Sha256>, Failure> {
@@ -41,21 +61,15 @@ fn ticked(form: &PostedForm, name: &str) -> Result<BTreeSet<Sha256>, Failure> {
 }
 
 /// Shows the decisions, with the officer's `words`, and the orders that the key will sign.
-pub(super) async fn offer(
-    app: &App,
-    tab: Tab,
-    title: Text,
-    approval_batch: ApprovalBatch,
-    words: Option<Note>,
-) -> Reply {
-    let offer = with_remarks(ApprovalOffer::new(tab, title).button(text!("署名する", "Sign")), &approval_batch);
+pub(super) async fn offer(app: &App, title: Text, approval_batch: ApprovalBatch, words: Option<Note>) -> Reply {
+    let offer = with_remarks(ApprovalOffer::new(Tab::Work, title).button(text!("署名する", "Sign")), &approval_batch);
     if approval_batch.is_empty() {
         return Ok(app.offer(offer));
     }
     let mut offer = with_grounds(offer, &approval_batch, words);
     let orders = approval_batch.orders();
     if !orders.is_empty() {
-        offer = offer.orders(&app.known_desk(), &orders).await?;
+        offer = offer.orders_of(&app.known_desk(), &orders, approval_batch.applications()).await?;
     }
     let may_deal = approval_batch.may_deal(&app.officer);
     if may_deal {
@@ -82,10 +96,9 @@ fn with_remarks(offer: ApprovalOffer, approval_batch: &ApprovalBatch) -> Approva
 /// Adds the applications and the batches behind the orders.
 fn with_grounds(offer: ApprovalOffer, approval_batch: &ApprovalBatch, words: Option<Note>) -> ApprovalOffer {
     let decided = approval_batch.decided().to_vec();
-    let grounds = approval_batch.grounds();
+    let (grounds, is_accepting) = (approval_batch.grounds(), approval_batch.accepts());
     let batches = Vec::from_iter(approval_batch.approved().map(<[_]>::to_vec));
     let declined = Vec::from_iter(approval_batch.declined().map(japanese::title));
-    let is_accepting = offer.tab == Tab::Work;
     offer.details(move |page| {
         html! {
             @if !decided.is_empty() {

@@ -30,9 +30,13 @@ pub(super) fn routes() -> Router<Arc<App>> {
     Router::new().route("/audit", get(search)).route("/audit/unlock", post(unlock))
 }
 
+pub(super) const fn may_read(page: &Page) -> bool {
+    matches!(page.officer.role, OfficerRole::Auditor | OfficerRole::SecurityOfficer)
+}
+
 /// Returns the auditor of an officer who may read entries, or else the markup that says what is missing.
 pub(super) fn reader(app: &App, page: &Page) -> Result<Arc<Auditor>, Markup> {
-    if !matches!(page.officer.role, OfficerRole::Auditor | OfficerRole::SecurityOfficer) {
+    if !may_read(page) {
         return Err(empty(page.t(
             "監査ログを読めるのは、監査者とセキュリティ責任者だけです。",
             "Only auditors and security officers may read the audit logs.",

@@ -56,6 +56,11 @@ pub(super) fn finished(all: Vec<Line>) -> Done {
     let tone = all.iter().map(|line| status(line.status).0).min().unwrap_or(Tone::Good).min(Tone::Good);
     let text = match tone {
         _ if all.iter().map(|line| line.status).max() == Some(Status::Suspended) => crate::orders::suspended_text(),
+        _ if all.iter().map(|line| line.status).max() == Some(Status::Blocked) => text!(
+            "署名しましたが、拠点がまだ適用できない指示があります。原因がなくなると自動的に実行されるため、繰り返さないでください。不要なら、作業一覧から却下してください。",
+            "You have signed, but the nodes cannot apply an order yet. It runs by itself once its cause is gone, so do not repeat it. \
+             If it is not wanted, decline it in the work list.",
+        ),
         Tone::Bad | Tone::Warning if is_form(&all) => text!(
             "完了していません。原因を取り除いて、もう一度操作してください。",
             "It did not complete. Remove the cause and try again.",
@@ -65,9 +70,13 @@ pub(super) fn finished(all: Vec<Line>) -> Done {
             "完了しなかった行があります。原因を取り除いて同じファイルをもう一度送ると、残りだけを処理します。",
             "Some lines did not complete. Remove the cause and send the same files again: only the rest is repeated.",
         ),
+        Tone::Info if all.iter().map(|line| line.status).max() == Some(Status::AwaitsCrl) => text!(
+            "署名しました。最新の CRL が登録されると、自動的に実行されます。",
+            "You have signed. It runs by itself once a fresh CRL is loaded.",
+        ),
         Tone::Info if all.iter().all(|line| line.status != Status::InInbox) => text!(
-            "署名しました。拠点が次の鍵をバックアップすると、自動的に切り替わります。それまでは現在の鍵で署名します。",
-            "You have signed. The nodes switch once the sites have backed the next key up; the present key signs until then.",
+            "署名しました。拠点が次の鍵をバックアップすると、自動的に切り替わります。",
+            "You have signed. The nodes switch once the sites have backed the next key up.",
         ),
         Tone::Info => text!(
             "署名しました。承認箱で残りの承認を待っています。",
@@ -147,6 +156,8 @@ const fn status(status: Status) -> (Tone, &'static str, &'static str) {
         Status::Invalid => (Tone::Bad, "誤り", "Invalid"),
         Status::Done => (Tone::Good, "完了", "Done"),
         Status::AwaitsBackup => (Tone::Info, "バックアップ待ち", "Waiting for a backup"),
+        Status::AwaitsCrl => (Tone::Info, "CRL 待ち", "Waiting for a CRL"),
+        Status::Blocked => (Tone::Warning, "適用待ち", "Blocked"),
         Status::InInbox => (Tone::Info, "承認待ち", "In the inbox"),
         Status::Suspended => (Tone::Warning, "一時停止中・永久停止は未完了", "Suspended, not revoked"),
         Status::Failed => (Tone::Bad, "失敗", "Failed"),

@@ -10,7 +10,7 @@ use maud::{Markup, html};
 use parking_lot::Mutex;
 use warifu_client::files::json_bytes;
 use warifu_core::origin::default_size;
-use warifu_desk::batch::{self, BatchRequest, CsrKey, EnrolmentPlan, Holders, Input, List, Status};
+use warifu_desk::batch::{self, BatchRequest, CsrKey, EnrolmentPlan, Holders, Input, List, Reading, Status};
 use warifu_desk::directory::Search;
 use warifu_desk::orders::{OrderError, may_deal};
 use warifu_desk::{Approvers, IfIncomplete, NewKeys, StopWait};
@@ -18,7 +18,7 @@ use warifu_pages::{Explain as _, Text, text};
 use warifu_protocol::key_directory::KeyFilter;
 use warifu_protocol::strict::Unconverted;
 use warifu_protocol::wire::CredentialState;
-use warifu_protocol::{ClusterRecord, CredentialId, Note};
+use warifu_protocol::{ClusterRecord, CommandClass, CredentialId, Note};
 use warifu_threshold::Suite;
 use zip::ZipWriter;
 use zip::write::SimpleFileOptions;
@@ -149,6 +149,20 @@ impl Kind {
         KINDS.iter().find(|kind| kind.key == key).ok_or_else(Failure::not_found)
     }
 
+    fn is_for(&self, page: &Page) -> bool {
+        page.can(match self.key {
+            "enrol" => return page.can_enrol(),
+            "requests" | "next-requests" | "certificates" => CommandClass::InstallCertificate,
+            "next-keys" => CommandClass::NextKey,
+            "cancel-next-keys" => CommandClass::Destroy,
+            "bindings" => return page.can(CommandClass::BindFirst) || page.can(CommandClass::BindFurther),
+            "suspend" => CommandClass::Suspend,
+            "revoke" => CommandClass::Revoke,
+            "names" => CommandClass::Enrol,
+            _ => CommandClass::Facility,
+        })
+    }
+
     fn title(&self) -> Text {
         Text::new(self.title[0], self.title[1])
     }
@@ -157,7 +171,7 @@ impl Kind {
 async fn choose(State(app): State<Arc<App>>, page: Page) -> Reply {
     let content = html! {
         div.columns {
-            @for kind in &KINDS {
+            @for kind in KINDS.iter().filter(|kind| kind.is_for(&page)) {
                 section.card {
                     h2 { a href={ "/batches/" (kind.key) } { (page.say(&kind.title())) } }
                     p.quiet { (page.t(kind.help[0], kind.help[1])) }
@@ -334,7 +348,7 @@ pub(super) fn prepare_for(
         }
         batch_lines::simplify(tab, &mut batch.lines);
         if let Some(result) = batch_lines::obstacle(&batch.lines) {
-            return Ok(result);
+            return Ok(result.details(move |page| reading_view(page, batch.reading.as_ref())));
         }
         let mut classes = batch.plan.orders().iter().map(|order| order.0.body.command.class());
         if !classes.any(|class| desk.cluster.role_approves(own.officer.role, class)) {
@@ -379,20 +393,28 @@ async fn enrol(app: Arc<App>, list: List, keys: NewKeys, job: Job) -> Result<Don
     Ok(Done::forward(app.offers.add(offer).path()))
 }
 
-fn preview(job: &Job, all: Vec<batch::Line>, reading: Option<String>) -> ApprovalOffer {
+fn preview(job: &Job, all: Vec<batch::Line>, reading: Option<Reading>) -> ApprovalOffer {
     ApprovalOffer::new(job.tab, job.title.clone()).details(move |page| {
         html! {
             p { (page.t("まだ何も実行していません。承認すると、次のとおり処理します。", "Nothing has been done yet. This is what happens when it is approved.")) " " a href="#orders" { (page.t("署名する内容へ", "Go to the orders")) } }
+            (reading_view(page, reading.as_ref()))
             (batch_lines::view(page, &all))
-            div.quiet { (english(page.language, &reading)) }
         }
     })
 }
 
+pub(super) fn reading_view(page: &Page, reading: Option<&Reading>) -> Markup {
+    let Some(reading) = reading else { return html! {} };
+    let tone = if reading.ignored.is_empty() { Tone::Info } else { Tone::Warning };
+    html! { (remarks(tone, page.language, &reading.remarks())) div.quiet { (english(page.language, [&reading.format])) } }
+}
+
 async fn export_requests(app: Arc<App>, holders: Holders, key: CsrKey, job: Job) -> Result<Done, Failure> {
+    let reading = holders.reading()?;
+    let columns = move |page: &Page| reading_view(page, reading.as_ref());
     let planned = batch::plan_csrs(&app.sites, holders, key, &[]).await?;
     if let Some(result) = batch_lines::obstacle(&planned) {
-        return Ok(result);
+        return Ok(result.details(columns));
     }
     let files = Mutex::new(Vec::new());
     let save = |file: Input| {
@@ -401,7 +423,7 @@ async fn export_requests(app: Arc<App>, holders: Holders, key: CsrKey, job: Job)
     };
     let report = batch::fetch_csrs(&app.sites, planned, key, &save, &job).await?;
     let is_empty = report.count(Status::Done) == 0;
-    let mut done = batch_lines::finished(report.lines);
+    let mut done = batch_lines::finished(report.lines).details(columns);
     if !is_empty {
         done = done.download("requests.zip", zip(files.into_inner())?);
     }

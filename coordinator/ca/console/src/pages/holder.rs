@@ -6,16 +6,16 @@ use axum::Router;
 use axum::extract::{Path, State};
 use axum::routing::get;
 use maud::{Markup, html};
-use warifu_api::{CredentialEvent, Open};
+use warifu_api::{CredentialEvent, Open, StatusAnswer};
 use warifu_desk::directory::{CredentialRef, HolderRow};
-use warifu_desk::person::{CredentialDetails, PersonRecord, Related};
+use warifu_desk::person::{Ability, CredentialDetails, PersonRecord, Related};
 use warifu_desk::renewal::KeyNote;
 use warifu_pages::{Localize as _, notes};
 use warifu_pki::Certificate;
 use warifu_protocol::wire::CredentialState;
-use warifu_protocol::{AuthenticatorKind, CredentialChange, OfficerRole, OpenSession, Origin};
+use warifu_protocol::{AuthenticatorKind, CredentialChange, OpenSession, Origin};
 
-use super::{audit, holder_actions, holder_record, inbox};
+use super::{audit, holder_actions, holder_record, inbox, overview};
 use crate::app::App;
 use crate::failure::{Failure, Reply};
 use crate::page::{Page, Tab};
@@ -33,14 +33,16 @@ pub(super) struct Holder {
     pub(super) related: Related,
     pub(super) sessions: Vec<OpenSession>,
     pub(super) trail: Markup,
+    pub(super) status: Option<StatusAnswer>,
 }
 
 async fn holder(State(app): State<Arc<App>>, page: Page, Path(holder): Path<String>) -> Reply {
     let reference: CredentialRef = holder.parse().map_err(|_| Failure::not_found())?;
     let named = reference.row(&app.client).await?;
-    let (read, trail) = tokio::join!(
+    let (read, trail, health) = tokio::join!(
         CredentialDetails::of_holder(&app.sites, named.clone()),
-        audit::trail_of(&app, &page, &named.holder)
+        audit::trail_of(&app, &page, &named.holder),
+        overview::health_in_time(&app),
     );
     let (details, row) = read?;
     let histories = details.person.iter().flat_map(|person| &person.credentials);
@@ -48,18 +50,27 @@ async fn holder(State(app): State<Arc<App>>, page: Page, Path(holder): Path<Stri
     let (credentials, desk) = (Vec::from_iter(earlier.chain([row.credential])), app.known_desk());
     let (related, sessions) =
         tokio::join!(Related::ask(&desk, &app.client, &row, &credentials), app.client.open_sessions(row.credential));
-    let holder = Holder { row, details, related, sessions: sessions?, trail };
+    let holder =
+        Holder { row, details, related, sessions: sessions?, trail, status: health.ok().map(|health| health.status) };
     Ok(page.show(Tab::Holders, holder.row.name(), &view(&page, &holder)))
 }
 
 pub(super) fn view(page: &Page, holder: &Holder) -> Markup {
-    let Holder { row, details: CredentialDetails { credential, keys, person: record, .. }, related, sessions, trail } =
-        holder;
+    let Holder {
+        row,
+        details: CredentialDetails { credential, keys, person: record, .. },
+        related,
+        sessions,
+        trail,
+        status,
+    } = holder;
     // Whoever opens the page to resume her must read these first.
     let (stops, notes): (Vec<_>, Vec<_>) = keys.notes.iter().cloned().partition(|note| {
         matches!(note, KeyNote::StoppedFor { .. } | KeyNote::Leaked { .. } | KeyNote::UnknownKeyLeaked { .. })
     });
+    let actions = holder_actions::view(page, row, keys);
     html! {
+        (ability(page, &holder.details.ability(status.as_ref(), &page.cluster, page.now)))
         (words::key_notes(page.language, &stops))
         div #retirement { (holder_record::owed(page, record.as_ref())) }
         (outdated_name(page, holder))
@@ -70,8 +81,8 @@ pub(super) fn view(page: &Page, holder: &Holder) -> Markup {
         (open_orders(page, related))
         div.columns {
             section.card { h2 { (page.t("基本情報", "Credential")) } (summary(page, holder)) }
-            @if page.officer.role != OfficerRole::Auditor {
-                section.card { h2 { (page.t("操作", "Actions")) } (holder_actions::view(page, row, keys)) }
+            @if !actions.0.is_empty() {
+                section.card { h2 { (page.t("操作", "Actions")) } (actions) }
             }
         }
         @if let Some(record) = record { (holder_record::former_names(page, record)) (holder_record::certificates(page, record)) }
@@ -83,11 +94,31 @@ pub(super) fn view(page: &Page, holder: &Holder) -> Markup {
         (similar(page, &related.similar))
         h2 { (page.t("セッション", "Open sessions")) }
         (open_sessions(page, sessions))
-        h2 { (page.t("最近の監査記録", "Recent audit trail")) }
-        (trail)
+        @if audit::may_read(page) { h2 { (page.t("最近の監査記録", "Recent audit trail")) } (trail) }
         h2 { (page.t("履歴", "History")) }
         (events(page, &related.history, record.as_ref()))
     }
+}
+
+fn ability(page: &Page, ability: &Ability) -> Markup {
+    let (tone, verdict, reason, by) = match ability {
+        Ability::CanSign => (Tone::Good, page.t("署名できます", "She can sign"), None, None),
+        Ability::Cannot { reason, by } => {
+            (Tone::Bad, page.t("署名できません", "She cannot sign"), Some(reason), by.as_ref())
+        }
+        Ability::Unknown { reason } => (
+            Tone::Warning,
+            page.t("署名できるかは未確認です", "It is unknown whether she can sign"),
+            Some(reason),
+            None,
+        ),
+    };
+    let content = html! {
+        strong #ability { (verdict) }
+        @if let Some(reason) = reason { div { (page.t("理由：", "Why: ")) (page.say(reason)) } }
+        @if let Some(by) = by { div { (page.t("担当：", "Who must act: ")) (page.say(&by.text())) } }
+    };
+    banner(tone, &content)
 }
 
 fn open_orders(page: &Page, related: &Related) -> Markup {

@@ -16,7 +16,7 @@ use warifu_pages::Explain as _;
 use warifu_protocol::description::OrderKind;
 use warifu_protocol::stop_reason::StopReason;
 use warifu_protocol::wire::CredentialState;
-use warifu_protocol::{CertificateHash, CredentialId, Name, OfficerRole, OrderCommand, SessionId};
+use warifu_protocol::{CertificateHash, CommandClass, CredentialId, Name, OrderCommand, SessionId};
 
 use super::batches::{installation, licence_field, prepare, prepare_for};
 use super::jobs::download;
@@ -111,7 +111,7 @@ async fn close_session(State(app): State<Arc<App>>, form: PostedForm) -> Reply {
     offer_order(&app, Tab::Lists, OrderCommand::CloseSession { session: form.required("session")? }, None).await
 }
 
-/// Renders the actions that the holder's state allows.
+/// Renders the actions that the holder's state and the officer's role allow.
 pub(super) fn view(page: &Page, row: &HolderRow, summary: &KeySummary) -> Markup {
     let is_alive =
         !matches!(row.state, CredentialState::Generating | CredentialState::Revoked | CredentialState::Destroyed);
@@ -143,7 +143,7 @@ pub(super) fn view(page: &Page, row: &HolderRow, summary: &KeySummary) -> Markup
     let status = summary.stops.marks.iter().filter(|mark| mark.withdrawal.is_none());
     let marked = BTreeSet::from_iter(status.map(|mark| mark.key));
     html! {
-        @if is_alive && !row.cards.is_empty() {
+        @if is_alive && !row.cards.is_empty() && page.can(CommandClass::Suspend) {
             details open[is_asked("lost-card")] {
                 summary { (page.t("カードを紛失した", "Lost card")) }
                 p { (page.t("カードを停止すると、そのセッションも終了します。ほかのカードは引き続き使えます。", "Suspending a card ends its sessions. The holder's other cards keep working.")) }
@@ -157,57 +157,61 @@ pub(super) fn view(page: &Page, row: &HolderRow, summary: &KeySummary) -> Markup
                 (runbooks::link(page, "binding-pending"))
             }
         }
-        @if row.key.is_some() && !has_leaked {
+        @if row.key.is_some() && !has_leaked && page.can(CommandClass::Suspend) {
             details {
                 summary { (page.t("鍵が漏えいした", "The key has leaked")) }
                 p { (page.t("直ちに一時停止し、この鍵を二度と使えないようにします。加入者には次の鍵が必要になります。", "She is suspended at once, and this key never signs again. She then needs a next key.")) }
-                (row_button(page, &to("suspend"), ("reason-kind", StopReason::Leak.word()), page.t("内容を確認", "Review")))
+                (row_button(page, CommandClass::Suspend, &to("suspend"), ("reason-kind", StopReason::Leak.word()), page.t("内容を確認", "Review")))
             }
         }
-        @if !marked.is_empty() {
+        @if !marked.is_empty() && page.can(CommandClass::Destroy) {
             details {
                 summary { (page.t("漏えいの記録を撤回する", "Withdraw the mark of a leak")) }
                 p { (page.t("記録が誤りの場合に限ります。撤回しても、署名は再開されません。", "Do this only if the mark is a mistake. It resumes nothing.")) }
                 @for key in &marked {
                     @let digits = shortened(key);
-                    (row_button(page, &to("withdraw-mark"), ("key", &key.to_string()), &page.t(format!("鍵 {digits} の記録を撤回"), format!("Withdraw the mark of {digits}"))))
+                    (row_button(page, CommandClass::Destroy, &to("withdraw-mark"), ("key", &key.to_string()), &page.t(format!("鍵 {digits} の記録を撤回"), format!("Withdraw the mark of {digits}"))))
                 }
             }
         }
-        @if is_alive && row.suspended_by_order && !has_leaked {
+        @if is_alive && row.suspended_by_order && !has_leaked && page.can(CommandClass::Resume) {
             details open[is_asked("resume")] {
                 summary { (page.t("再開する", "Resume")) }
                 form method="post" action=(to("resume")) { (page.token()) button.secondary { (page.t("内容を確認", "Review")) } }
             }
-        } @else if is_alive && !row.suspended_by_order && row.state != CredentialState::Generated {
+        } @else if is_alive && !row.suspended_by_order && row.state != CredentialState::Generated && page.can(CommandClass::Suspend) {
             details { summary { (page.t("一時停止する", "Suspend")) } (stop("suspend")) }
         }
-        @if is_alive {
+        @if is_alive && page.can(CommandClass::BindFirst) {
             details open[is_asked("rename")] {
                 summary { (page.t("氏名を変更する", "Rename")) }
                 form.actions method="post" action=(to("rename")) {
                     (page.token()) (person::names(page, Some(row))) button.secondary { (page.t("内容を確認", "Review")) }
                 }
             }
+        }
+        @if is_alive {
             @if let Some(next) = summary.next {
-                @if next.generated.is_some() {
+                @if next.generated.is_some() && page.can(CommandClass::InstallCertificate) {
                     details open[is_asked("switch")] { summary { (page.t("次の鍵に切り替える", "Switch to the next key")) } (certify("next-csr")) }
                 }
-                details {
-                    summary { (page.t("次の鍵を取り消す", "Cancel the next key")) }
-                    form method="post" action=(to("cancel-next-key")) { (page.token()) button.secondary { (page.t("内容を確認", "Review")) } }
+                @if page.can(CommandClass::Destroy) {
+                    details {
+                        summary { (page.t("次の鍵を取り消す", "Cancel the next key")) }
+                        form method="post" action=(to("cancel-next-key")) { (page.token()) button.secondary { (page.t("内容を確認", "Review")) } }
+                    }
                 }
-            } @else if summary.is_known && row.certificate.is_some() {
+            } @else if summary.is_known && row.certificate.is_some() && page.can(CommandClass::NextKey) {
                 details open[is_asked("next-key")] {
                     summary { (page.t("次の鍵で更新する", "Renew with a next key")) }
-                    p { (page.t("次の鍵の証明書を登録するまでは、現在の鍵で署名します。鍵が漏えいした場合は、先にそれを記録してください。", "The present key signs until the next key's certificate is installed. If it has leaked, report that first.")) }
+                    @if row.state == CredentialState::Active { p { (page.t("次の鍵の証明書を登録するまでは、現在の鍵で署名します。鍵が漏えいした場合は、先にそれを記録してください。", "The present key signs until the next key's certificate is installed. If it has leaked, report that first.")) } }
                     form.actions method="post" action=(to("next-key")) {
                         (page.token()) (keys::size_field(page)) button.secondary { (page.t("内容を確認", "Review")) }
                     }
                 }
             }
         }
-        @if is_alive && !has_leaked {
+        @if is_alive && !has_leaked && page.can(CommandClass::InstallCertificate) {
             details open[is_asked("certificate")] {
                 summary {
                     @if row.certificate.is_some() { (page.t("現在の鍵のまま証明書を更新する", "Renew the certificate of the present key")) }
@@ -216,24 +220,26 @@ pub(super) fn view(page: &Page, row: &HolderRow, summary: &KeySummary) -> Markup
                 (certify("csr"))
             }
         }
-        @if is_alive || row.state == CredentialState::Generating {
+        @if (is_alive || row.state == CredentialState::Generating) && page.can(CommandClass::Revoke) {
             details open[is_asked("retire")] {
                 summary { (page.t("利用を終了する（永久停止）", "Revoke and retire")) }
                 p { (page.say(&Retirement::notice())) }
                 (stop("revoke"))
             }
-        } @else if row.state == CredentialState::Revoked {
+        } @else if row.state == CredentialState::Revoked && page.can(CommandClass::Destroy) {
             details open[is_asked("destroy")] {
                 summary { (page.t("鍵を廃棄する", "Destroy the key")) }
                 form.actions method="post" action=(to("destroy")) { (page.token()) (reasons::choice(page, page.t("理由", "Reason"))) button.secondary.danger { (page.t("内容を確認", "Review")) } }
             }
         }
-        details {
-            summary { (page.t("メモを追加する", "Add a note")) }
-            form.actions method="post" action=(to("note")) {
-                (page.token())
-                label.field.wide { (page.t("メモ", "Note")) input name="note" required autocomplete="off"; }
-                button.secondary { (page.t("内容を確認", "Review")) }
+        @if page.can(CommandClass::Enrol) {
+            details {
+                summary { (page.t("メモを追加する", "Add a note")) }
+                form.actions method="post" action=(to("note")) {
+                    (page.token())
+                    label.field.wide { (page.t("メモ", "Note")) input name="note" required autocomplete="off"; }
+                    button.secondary { (page.t("内容を確認", "Review")) }
+                }
             }
         }
     }
@@ -250,17 +256,34 @@ pub(super) fn card_button(
     card: CertificateHash,
     label: &str,
 ) -> Markup {
-    row_button(page, &address(owner, action), ("card", &card.to_string()), label)
+    let class = match action {
+        "resume-card" => CommandClass::Resume,
+        "unbind" => CommandClass::Unbind,
+        _ => CommandClass::Suspend,
+    };
+    row_button(page, class, &address(owner, action), ("card", &card.to_string()), label)
 }
 
 pub(super) fn close_button(page: &Page, session: SessionId) -> Markup {
-    row_button(page, "/sessions/close", ("session", &session.to_string()), page.t("終了させる", "Close"))
+    row_button(
+        page,
+        CommandClass::CloseSession,
+        "/sessions/close",
+        ("session", &session.to_string()),
+        page.t("終了させる", "Close"),
+    )
 }
 
-/// Renders a form of one button and one hidden field. An auditor gets none.
-pub(super) fn row_button(page: &Page, action: &str, (name, value): (&str, &str), label: &str) -> Markup {
+/// Renders a form of one button and one hidden field. An officer who does not approve its `class` gets none.
+pub(super) fn row_button(
+    page: &Page,
+    class: CommandClass,
+    action: &str,
+    (name, value): (&str, &str),
+    label: &str,
+) -> Markup {
     html! {
-        @if page.officer.role != OfficerRole::Auditor {
+        @if page.can(class) {
             form method="post" action=(action) { (page.token()) button.secondary name=(name) value=(value) { (label) } }
         }
     }

@@ -7,9 +7,10 @@ use axum::extract::State;
 use axum::routing::get;
 use maud::{Markup, html};
 use warifu_desk::directory::{self, HolderPage, HolderRow, Search};
+use warifu_desk::person::left_out_by;
 use warifu_pages::text;
+use warifu_protocol::Blob;
 use warifu_protocol::wire::CredentialState;
-use warifu_protocol::{Blob, OfficerRole};
 
 use super::jobs::download;
 use super::keys;
@@ -18,7 +19,7 @@ use crate::failure::{Failure, Reply};
 use crate::fields::{Fields, encode};
 use crate::jobs::Download;
 use crate::page::{Page, Tab};
-use crate::widgets::{Tone, badge, day, empty, plain, select, table, whole};
+use crate::widgets::{Tone, badge, day, empty, plain, remarks, select, table, whole};
 use crate::words;
 
 pub(super) fn routes() -> Router<Arc<App>> {
@@ -86,19 +87,22 @@ pub(super) fn view(page: &Page, found: &Result<HolderPage, Failure>) -> Markup {
             }
             button { (page.t("検索", "Search")) }
         }
-        @if page.officer.role != OfficerRole::Auditor { p { a href="/enrol" { (page.t("加入者を 1 名登録", "Enrol one holder")) } } }
+        @if page.can_enrol() { p { a href="/enrol" { (page.t("加入者を 1 名登録", "Enrol one holder")) } } }
+        @if let (Ok(search), Ok(filter)) = (search(query), keys::filter(query)) {
+            (remarks(Tone::Info, page.language, left_out_by(&search, &filter).as_slice()))
+        }
         @match found {
             Err(failure) => { (page.failure(failure)) }
             Ok(found) if found.holders.is_empty() => {
                 (empty(page.t("該当する加入者はいません。", "No holder matches.")))
-                p { a href={ "/applications?q=" (encode(query.text("q"))) } { (page.t("申請から探す", "Search the applications")) } }
+                p { a href={ "/search?q=" (encode(query.text("q"))) } { (page.t("申請や指示から探す", "Search the applications and orders")) } }
             }
             Ok(found) => { (results(page, found)) }
         }
     }
 }
 
-fn results(page: &Page, HolderPage { holders, total, next }: &HolderPage) -> Markup {
+pub(super) fn rows(page: &Page, holders: &[HolderRow]) -> Markup {
     let headings = page.t(
         ["氏名", "ID", "登録番号", "状態", "鍵の種類", "証明書の期限", "カード"],
         ["Name", "Identifier", "Number", "State", "Suite", "Certificate ends", "Cards"],
@@ -126,12 +130,16 @@ fn results(page: &Page, HolderPage { holders, total, next }: &HolderPage) -> Mar
             html! { (row.cards.len()) },
         ]
     };
+    table(&headings, holders.iter().map(row))
+}
+
+fn results(page: &Page, HolderPage { holders, total, next }: &HolderPage) -> Markup {
     html! {
         div.actions.apart {
             p #total role="status" { (page.t(format!("{total} 件"), format!("{total} found"))) }
             a href=(page.query.link("/holders.csv", "after", "")) download { (page.t("CSV で保存", "Save as CSV")) }
         }
-        (table(&headings, holders.iter().map(row)))
+        (rows(page, holders))
         nav.paging aria-label=(page.t("ページ", "Pages")) {
             @if !page.query.text("after").is_empty() { a.button.secondary href=(page.link("after", "")) { (page.t("最初へ", "First")) } }
             @if let Some(next) = next {

@@ -1,4 +1,4 @@
-//! The inbox: its three lists, and the page of one batch. An order on its own is a batch of one.
+//! Orders of the inbox: a table of batches, and the page of one batch. An order on its own is a batch of one.
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
@@ -9,7 +9,6 @@ use axum::extract::{Path, State};
 use axum::routing::{get, post};
 use maud::{Markup, html};
 use warifu_application::{Dossier, RegistrarClient};
-use warifu_core::directory::has_words;
 use warifu_desk::applications::{hold_back, hold_back_unverified};
 use warifu_desk::directory::HolderRow;
 use warifu_desk::inbox::{Inbox, Item, is_whole_batch, orders_of};
@@ -21,52 +20,14 @@ use super::{application, review};
 use crate::app::App;
 use crate::failure::{Failure, Reply};
 use crate::offers::ApprovalOffer;
-use crate::orders::{self, after_dealing, holders_of, outcome, signed};
+use crate::orders::{self, after_dealing, outcome, signed};
 use crate::page::{Page, Tab};
 use crate::posted_form::PostedForm;
-use crate::widgets::{
-    Paging, Tone, badge, banner, empty, english, facts, joined, plain, remarks, search, subtabs, table, time,
-};
+use crate::widgets::{Tone, badge, banner, english, facts, joined, plain, remarks, table, time};
 use crate::{japanese, words};
 
 pub(super) fn routes() -> Router<Arc<App>> {
-    Router::new()
-        .route("/inbox", get(list))
-        .route("/inbox/{batch}", get(one))
-        .route("/inbox/{batch}/decline", post(decline))
-}
-
-/// The inbox's latest changes whose ended orders are listed at first. An order takes about three, so they fill one call.
-const RECENT_CHANGES: u64 = 768;
-/// Each request for earlier orders looks this many times as far back.
-const EARLIER_FACTOR: u64 = 4;
-
-/// One of the three lists.
-#[derive(Clone, Copy, PartialEq, Eq)]
-enum Tray {
-    Mine,
-    Pending,
-    Done,
-}
-
-impl Tray {
-    const ALL: [(Self, &str, &str, &str); 3] = [
-        (Self::Mine, "mine", "自分の承認待ち", "Needs my approval"),
-        (Self::Pending, "pending", "他の人の対応待ち", "Pending"),
-        (Self::Done, "done", "処理済み", "Done"),
-    ];
-
-    fn of(batch: &[Item], officer: &OfficerEntry) -> Self {
-        match batch {
-            _ if batch.iter().any(|item| item.waits_for(officer)) => Self::Mine,
-            _ if batch.iter().any(|item| item.state.is_open()) => Self::Pending,
-            _ => Self::Done,
-        }
-    }
-
-    fn chosen(page: &Page) -> Self {
-        Self::ALL.iter().find(|row| row.1 == page.query.text("tray")).map_or(Self::Mine, |row| row.0)
-    }
+    Router::new().route("/inbox/{batch}", get(one)).route("/inbox/{batch}/decline", post(decline))
 }
 
 /// Groups items into batches, the latest first. No batch is empty.
@@ -80,69 +41,13 @@ pub(super) fn batches(items: Vec<Item>) -> Vec<Vec<Item>> {
     batches
 }
 
-async fn list(State(app): State<Arc<App>>, page: Page) -> Reply {
-    let inbox = app.inbox().await?;
-    let changes = page.query.optional("changes")?.unwrap_or(RECENT_CHANGES).max(RECENT_CHANGES);
-    let (items, is_whole) = inbox.list_recent(if page.query.text("q").is_empty() { changes } else { u64::MAX }).await?;
-    let earlier = (!is_whole).then(|| changes.saturating_mul(EARLIER_FACTOR));
-    let mut batches = batches(items);
-    if !page.query.text("q").is_empty() {
-        let named = BTreeSet::from_iter(batches.iter().flatten().flat_map(Item::credentials));
-        let holders = holders_of(inbox.desk(), &Vec::from_iter(named)).await;
-        batches.retain(|batch| batch.iter().any(|item| has_words(&searched(item, &holders), page.query.text("q"))));
-    }
-    let credentials: Vec<CredentialId> =
-        visible(&page, &batches).1.iter().filter_map(|batch| batch[0].credential).collect();
-    let holders = holders_of(inbox.desk(), &credentials).await;
-    Ok(page.show(Tab::Inbox, page.t("承認箱", "Inbox"), &list_view(&page, &batches, &holders, earlier)))
-}
-
-/// Returns the texts by which a search finds an order.
-fn searched(item: &Item, holders: &BTreeMap<CredentialId, HolderRow>) -> Vec<String> {
-    let Text { ja, en } = words::kind(&item.kind);
-    let mut fields = vec![
-        ja,
-        en,
-        Reference::of(item.digest).to_string(),
-        Reference::of(item.batch).to_string(),
-        joined(&item.posted_by),
-    ];
-    fields.extend(item.order.iter().flat_map(|order| order.0.body.describe()));
-    for row in item.credentials().iter().filter_map(|credential| holders.get(credential)) {
-        fields.extend([row.holder.as_str(), row.subject.common_name(), row.subject.serial_number()].map(str::to_owned));
-        fields.extend(row.kanji.iter().chain(&row.kana).cloned());
-    }
-    fields
-}
-
-/// Returns the batches on the chosen page of the chosen list.
-fn visible<'a>(page: &Page, batches: &'a [Vec<Item>]) -> (Paging, Vec<&'a [Item]>) {
-    let tray = Tray::chosen(page);
-    let all: Vec<&[Item]> =
-        batches.iter().map(Vec::as_slice).filter(|batch| Tray::of(batch, &page.officer) == tray).collect();
-    let paging = Paging::of(&page.query, all.len());
-    let rows = paging.rows(&all).copied().collect();
-    (paging, rows)
-}
-
-/// Renders the chosen list. If ended orders are left out, `earlier` is the number of changes that shows more of them.
-pub(super) fn list_view(
+/// Renders a table of batches.
+pub(super) fn rows<'a>(
     page: &Page,
-    batches: &[Vec<Item>],
+    batches: impl Iterator<Item = &'a Vec<Item>>,
     holders: &BTreeMap<CredentialId, HolderRow>,
-    earlier: Option<u64>,
 ) -> Markup {
-    let (chosen, (paging, visible)) = (Tray::chosen(page), visible(page, batches));
-    let tabs = Tray::ALL.map(|(tray, key, japanese, english)| {
-        let count = batches.iter().filter(|batch| Tray::of(batch, &page.officer) == tray).count();
-        let more = if tray == Tray::Done && earlier.is_some() { "+" } else { "" };
-        (
-            page.query.link("/inbox", "tray", key),
-            format!("{} ({count}{more})", page.t(japanese, english)),
-            tray == chosen,
-        )
-    });
-    let rows = visible.iter().map(|batch| {
+    let rows = batches.map(|batch| {
         let (first, lead) = (&batch[0], leading(batch));
         let subject = match (first.credential.and_then(|credential| holders.get(&credential)), people(batch)) {
             (_, count @ 2..) => html! { (page.t(format!("加入者 {count} 名"), format!("{count} holders"))) },
@@ -157,28 +62,13 @@ pub(super) fn list_view(
             html! { @if lead.state.is_open() { (time(lead.not_after)) } },
         ]
     });
-    let nothing = match chosen {
-        _ if !page.query.text("q").is_empty() => {
-            page.t("この一覧に該当する指示はありません。", "No order of this list matches.")
-        }
-        Tray::Mine => page.t("あなたの承認を待っている指示はありません。", "No order waits for you."),
-        Tray::Pending => page.t("他の人の対応を待っている指示はありません。", "No order waits for anybody else."),
-        Tray::Done if earlier.is_some() => {
-            page.t("直近に起案された指示に、処理済みのものはありません。", "None of the latest orders has ended.")
-        }
-        Tray::Done => page.t("最近処理された指示はありません。", "No order has left the inbox recently."),
-    };
-    html! {
-        (subtabs(tabs))
-        (search(page.language, &page.query, "tray"))
-        @if visible.is_empty() { (empty(nothing)) } @else {
-            (table(&page.t(["指示", "起案者", "承認済み", "状態", "期限"], ["Order", "Posted by", "Approved by", "State", "Expires"]), rows))
-            (paging.links(page.language, &page.path, &page.query))
-        }
-        @if let Some(changes) = earlier.filter(|_| chosen == Tray::Done) {
-            p { a href=(page.link("changes", &changes.to_string())) { (page.t("これより前の指示も表示", "Show earlier orders too")) } }
-        }
-    }
+    table(
+        &page.t(
+            ["指示", "起案者", "承認済み", "状態", "期限"],
+            ["Order", "Posted by", "Approved by", "State", "Expires"],
+        ),
+        rows,
+    )
 }
 
 async fn one(State(app): State<Arc<App>>, page: Page, Path(batch): Path<String>) -> Reply {
@@ -214,7 +104,7 @@ async fn offer(
         items.iter().filter(|item| fits(item, officer)).cloned().collect::<Vec<_>>()
     };
     let (to_approve, to_deal) = (those(Item::may_approve), those(Item::may_deal));
-    let (batch, offer) = (items[0].batch, ApprovalOffer::new(Tab::Inbox, title(&items)));
+    let (batch, offer) = (items[0].batch, ApprovalOffer::new(Tab::Work, title(&items)));
     let may_decline = items.iter().any(|item| is_declinable(item, &inbox, officer));
     let all = orders_of(&items);
     let offer =
@@ -250,8 +140,8 @@ async fn check_again(registrar: Option<RegistrarClient>, items: &[Item]) -> Resu
     let (Some(registrar), mut checked) = (registrar, items.to_vec()) else { return Ok(()) };
     hold_back(&registrar, &mut checked).await?;
     let changed = text!(
-        "申請の状況が変わったため、何も署名していません。承認箱から開き直してください。",
-        "An application has changed, so nothing was signed. Open the order from the inbox again.",
+        "申請の状況が変わったため、何も署名していません。作業一覧から開き直してください。",
+        "An application has changed, so nothing was signed. Open the order from the work list again.",
     );
     if checked == items { Ok(()) } else { Err(Failure::input(changed)) }
 }
@@ -280,7 +170,7 @@ async fn decline(State(app): State<Arc<App>>, Path(batch): Path<String>, form: P
         return Err(Failure::gone());
     }
     let shown = reason.clone();
-    let offer = ApprovalOffer::new(Tab::Inbox, text!("指示の却下", "Decline")).details(move |page| {
+    let offer = ApprovalOffer::new(Tab::Work, text!("指示の却下", "Decline")).details(move |page| {
         banner(Tone::Warning, &html! { (page.t("次の指示を却下します。理由: ", "You decline the orders below. Reason: ")) strong { (plain(shown.as_str())) } })
     });
     let offer = offer.orders_to_read(inbox.desk(), &orders_of(&items)).await?.button(text!("却下する", "Decline"));
@@ -345,15 +235,10 @@ fn explanation(page: &Page, item: &Item) -> Markup {
             (page.t("ファイルを持っている人が実行します: ", "Whoever has the files runs: ")) code { "warifu officer submit --inbox " (Reference::of(item.batch)) }
         },
         InboxState::Blocked { reason } => html! {
-            @if page.language == Language::Japanese { (plain(&item.order_status().text().ja)) }
-            (english(page.language, [reason]))
+            (page.say(&item.order_status().text()))
+            @if page.language == Language::Japanese { (english(page.language, [reason])) }
         },
-        InboxState::Outdated { .. } => html! {
-            (page.t(
-                "起案の後に対象が変更されたため、適用できません。却下して、起案し直してください。",
-                "Its object has changed since it was written, so it cannot be applied. Decline it, and write a new order.",
-            ))
-        },
+        InboxState::Outdated { .. } => page.say(&item.order_status().text()),
         InboxState::Done { .. } if item.caveat.is_some() => page.say(&item.order_status().text()),
         InboxState::Done { at } => time(*at),
         InboxState::Declined { by, reason } => {

@@ -12,7 +12,7 @@ use warifu_desk::directory::{
     self, CARD_NOTICE_MILLIS, CardRow, FacilityRow, Listing, PendingRow, Person, SessionRow, Tabular, TerminalRow,
 };
 use warifu_protocol::description::OrderKind;
-use warifu_protocol::{Blob, OrderCommand};
+use warifu_protocol::{Blob, CommandClass, OrderCommand};
 
 use super::batches::prepare;
 use super::holder_actions::{card_button, close_button, row_button};
@@ -149,7 +149,13 @@ impl Listed for FacilityRow {
             Some(at) => (html! { (badge(Tone::Neutral, page.t("廃止", "Ended"))) " " (day(at)) }, html! {}),
             None => (
                 in_use(page),
-                row_button(page, "/lists/facilities", ("id", self.facility.as_str()), page.t("廃止する", "End")),
+                row_button(
+                    page,
+                    CommandClass::Facility,
+                    "/lists/facilities",
+                    ("id", self.facility.as_str()),
+                    page.t("廃止する", "End"),
+                ),
             ),
         };
         vec![named(self.name.as_deref(), html! { (self.facility) }), state, action]
@@ -162,8 +168,15 @@ impl Listed for TerminalRow {
     }
 
     fn row(&self, page: &Page) -> Vec<Markup> {
-        let retire =
-            || row_button(page, "/lists/terminals", ("id", &self.terminal.to_string()), page.t("廃止する", "Retire"));
+        let retire = || {
+            row_button(
+                page,
+                CommandClass::Facility,
+                "/lists/terminals",
+                ("id", &self.terminal.to_string()),
+                page.t("廃止する", "Retire"),
+            )
+        };
         let (state, action) = match (self.retired, self.facility_ended) {
             (true, _) => (badge(Tone::Neutral, page.t("廃止", "Retired")), html! {}),
             (false, true) => (badge(Tone::Neutral, page.t("施設が廃止済み", "Facility ended")), retire()),

@@ -8,6 +8,7 @@ mod attestation;
 mod audit;
 mod batch_lines;
 mod batches;
+mod done;
 mod evidence;
 mod holder;
 mod holder_actions;
@@ -26,9 +27,11 @@ mod report;
 mod review;
 mod router;
 mod runbooks;
+mod search;
 #[cfg(test)]
 mod tests;
 mod work;
+mod work_rows;
 
 pub(crate) use router::router;
 

@@ -10,7 +10,7 @@ use warifu_core::officer_reserve;
 use warifu_desk::Request;
 use warifu_desk::roster::{self, Change};
 use warifu_pages::{Localize as _, text};
-use warifu_protocol::{ClusterRecord, OfficerEntry, OfficerRole};
+use warifu_protocol::{ClusterRecord, CommandClass, OfficerEntry, OfficerRole};
 
 use super::holder_actions::row_button;
 use super::runbooks;
@@ -69,7 +69,7 @@ pub(super) fn view(page: &Page, cluster: &ClusterRecord) -> Markup {
             html! { strong.whole { (officer.id) } @if *officer == page.officer { " " (badge(Tone::Info, page.t("あなた", "You"))) } },
             html! { span.whole { (words::role(page.language, officer.role)) } },
             html! { code { (officer.key) } },
-            row_button(page, "/officers", ("remove", officer.id.as_str()), page.t("削除する", "Remove")),
+            row_button(page, CommandClass::Roster, "/officers", ("remove", officer.id.as_str()), page.t("削除する", "Remove")),
         ]
     });
     let officers = cluster.officers.iter().map(|officer| (officer.id.to_string(), officer.id.as_str()));
@@ -94,7 +94,7 @@ pub(super) fn view(page: &Page, cluster: &ClusterRecord) -> Markup {
         }
         (table(&page.t(["ID", "役割", "公開鍵", "操作"], ["Identifier", "Role", "Public key", "Action"]), rows))
         @if !reserve.is_empty() { (banner(Tone::Info, &html! { (lines(&reserve)) (runbooks::link(page, "officer-key")) })) }
-        @if page.officer.role != OfficerRole::Auditor {
+        @if page.can(CommandClass::Roster) {
             p {
                 (page.t("新しい担当者は自分の端末で鍵を作り、表示された公開鍵を伝えます: ", "A new officer creates her key on her own machine, and tells you the public key that it prints: "))
                 code { "warifu officer new-key" }

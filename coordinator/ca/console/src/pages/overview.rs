@@ -6,8 +6,9 @@ use std::time::Duration;
 use axum::Router;
 use axum::extract::State;
 use axum::routing::get;
+use futures::future::join_all;
 use maud::{Markup, html};
-use warifu_api::{StatusAnswer, SuiteReport};
+use warifu_api::{ApiClient, StatusAnswer, SuiteReport};
 use warifu_desk::facts::Assessment;
 use warifu_desk::generation::QueueNote;
 use warifu_desk::renewal::{CountNote, counts_to_show};
@@ -38,8 +39,10 @@ pub(super) struct Overview {
     pub(super) signatures: Markup,
 }
 
-/// The time that the work list waits for the cluster's health.
+/// The time that other pages wait for the cluster's health.
 const ALERTS_DEADLINE: Duration = Duration::from_secs(10);
+/// A coordinator that takes longer for its status is shown as silent.
+const COORDINATOR_DEADLINE: Duration = Duration::from_secs(4);
 
 /// The cluster's status, and what this machine has verified of it.
 pub(super) struct Health {
@@ -56,6 +59,27 @@ async fn health(app: &App) -> Result<Health, Failure> {
     Ok(Health { status, roster })
 }
 
+pub(super) async fn health_in_time(app: &App) -> Result<Health, Failure> {
+    tokio::time::timeout(ALERTS_DEADLINE, Box::pin(health(app))).await.unwrap_or_else(|_| Err(no_status()))
+}
+
+/// Returns the addresses of the listed coordinators that give no status. Every other call passes over them unnoticed.
+async fn silent_coordinators(app: &App) -> Vec<String> {
+    let ask = |client: ApiClient| async move {
+        let status = tokio::time::timeout(COORDINATOR_DEADLINE, client.status()).await;
+        (!matches!(status, Ok(Ok(_)))).then(|| client.url().to_owned())
+    };
+    join_all(Vec::from_iter(app.client.each().into_iter().map(ask))).await.into_iter().flatten().collect()
+}
+
+fn silent_view(page: &Page, addresses: &[String]) -> Markup {
+    let content = html! {
+        strong { (page.t("応答しないコーディネーターがあります", "A coordinator does not answer")) } " · " (runbooks::link(page, "coordinator-down"))
+        @for address in addresses { div { code { (plain(address)) } } }
+    };
+    html! { @if !addresses.is_empty() { (banner(Tone::Warning, &content)) } }
+}
+
 fn no_status() -> Failure {
     Failure::input(text!(
         "コーディネーターから状態を取得できません。運用担当者に連絡してください。",
@@ -68,8 +92,9 @@ fn no_status_view(page: &Page, failure: &Failure) -> Markup {
 }
 
 async fn overview(State(app): State<Arc<App>>, page: Page) -> Reply {
-    let (health, crls, desk, generation, keys, signatures) = tokio::join!(
+    let (health, silent, crls, desk, generation, keys, signatures) = tokio::join!(
         health(&app),
+        silent_coordinators(&app),
         app.client.crl_details(),
         app.desk(),
         app.client.generation_queue(),
@@ -83,7 +108,7 @@ async fn overview(State(app): State<Arc<App>>, page: Page) -> Reply {
             let generation = QueueNote::of_cluster(&status, &generation.unwrap_or_default(), &roster);
             let keys = keys.as_ref().map(CountNote::all_of).unwrap_or_default();
             let overview = Overview { cluster, status, crls, generation, keys, signatures };
-            html! { (roster_view(&page, &roster)) (recovery_view(&page, &roster.recovery)) (view(&page, &overview)) }
+            html! { (silent_view(&page, &silent)) (roster_view(&page, &roster)) (recovery_view(&page, &roster.recovery)) (view(&page, &overview)) }
         }
         Err(failure) => no_status_view(&page, &failure),
     };
@@ -92,7 +117,7 @@ async fn overview(State(app): State<Arc<App>>, page: Page) -> Reply {
 
 /// Renders the cluster's warnings in short, for the first page.
 pub(super) async fn alerts(app: &App, page: &Page) -> Markup {
-    match tokio::time::timeout(ALERTS_DEADLINE, health(app)).await.unwrap_or_else(|_| Err(no_status())) {
+    match health_in_time(app).await {
         Ok(health) => alerts_view(page, &app.known_desk().cluster, &health),
         Err(failure) => no_status_view(page, &failure),
     }
@@ -160,7 +185,13 @@ pub(super) fn recovery_view(page: &Page, light: &RecoveryStatus) -> Markup {
         _ if light.is_green(page.now) => Tone::Good,
         _ => Tone::Warning,
     };
-    let lines = light.lines(page.now);
+    let mut lines = light.lines(page.now);
+    lines.extend(light.recoverable_from.map(|_| {
+        text!(
+            "これより後に作成した鍵は、このバックアップに含まれません。",
+            "No key that was made since then is in those backups."
+        )
+    }));
     banner(tone, &html! { @for line in &lines { div { (page.say(line)) } } (runbooks::link(page, "restore")) })
 }
 
@@ -278,15 +309,15 @@ fn crls_table(page: &Page, crls: &[CrlAge]) -> Markup {
         ));
     }
     let rows = crls.iter().take(CRLS_SHOWN_MAX).map(|age| {
-        let left = span(page, age.fresh_until, page.now);
-        let state = match age.tone(page.now) {
-            Tone::Bad => page.t("期限切れ".to_owned(), "Stale".to_owned()),
-            _ => page.t(format!("残り {left}"), format!("{left} left")),
+        let state = match (age.fresh_until.map(|end| span(page, end, page.now)), age.tone(page.now)) {
+            (None, _) => page.t("CRL なし".to_owned(), "No CRL".to_owned()),
+            (_, Tone::Bad) => page.t("期限切れ".to_owned(), "Stale".to_owned()),
+            (Some(left), _) => page.t(format!("残り {left}"), format!("{left} left")),
         };
         vec![
             plain(&age.issuer),
             html! { (age.lists) },
-            html! { (span(page, page.now, age.issued)) },
+            html! { @if let Some(issued) = age.issued { (span(page, page.now, issued)) } },
             badge(age.tone(page.now), &state),
         ]
     });

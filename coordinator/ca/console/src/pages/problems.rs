@@ -25,9 +25,9 @@ pub(super) struct Problem {
 pub(super) struct CrlAge {
     pub(super) issuer: String,
     pub(super) lists: usize,
-    /// The issue time of the list that goes stale first, and that time.
-    pub(super) issued: UnixMillis,
-    pub(super) fresh_until: UnixMillis,
+    /// The issue time of the list that goes stale first, and that time. Absent for a pinned key without a CRL.
+    pub(super) issued: Option<UnixMillis>,
+    pub(super) fresh_until: Option<UnixMillis>,
 }
 
 impl CrlAge {
@@ -36,19 +36,20 @@ impl CrlAge {
         let known = crls.iter().map(|crl| crl.known(Some(&cluster.policy)));
         let issuers = CrlIssuers::new(&pinned_cas(cluster), known, now);
         let age = |(_, of_key): (_, &KeyCrls)| {
-            let first = of_key.first_to_end()?;
-            let (issued, fresh_until) = (crls[first.position].this_update, first.fresh_until);
-            Some(Self { issuer: of_key.name.clone(), lists: of_key.lists.len(), issued, fresh_until })
+            let times = of_key.first_to_end().map(|first| (crls[first.position].this_update, first.fresh_until));
+            let (issued, fresh_until) = times.unzip();
+            Self { issuer: of_key.name.clone(), lists: of_key.lists.len(), issued, fresh_until }
         };
-        let mut ages: Vec<Self> = issuers.keys().filter_map(age).collect();
+        let mut ages: Vec<Self> = issuers.keys().map(age).collect();
         ages.sort_by(|one, other| (one.fresh_until, &one.issuer).cmp(&(other.fresh_until, &other.issuer)));
         ages
     }
 
     pub(super) fn tone(&self, now: UnixMillis) -> Tone {
         match self.fresh_until {
-            end if end < now => Tone::Bad,
-            end if end < now.plus(CRL_NOTICE_MILLIS) => Tone::Warning,
+            None => Tone::Bad,
+            Some(end) if end < now => Tone::Bad,
+            Some(end) if end < now.plus(CRL_NOTICE_MILLIS) => Tone::Warning,
             _ => Tone::Good,
         }
     }
@@ -93,7 +94,10 @@ pub(super) fn problems(
         status.refused_to_some.clone(),
         TRIAGE,
     );
-    let issuers = |tone| crls.iter().filter(|age| age.tone(now) == tone).map(|age| age.issuer.clone()).collect();
+    let (missing, loaded): (Vec<_>, Vec<_>) = crls.iter().partition(|age| age.lists == 0);
+    let missing = missing.iter().map(|age| age.issuer.clone()).collect();
+    add(Tone::Bad, "CRL が登録されていない認証局があります", "A pinned CA has no CRL", missing, "crl-stale");
+    let issuers = |tone| loaded.iter().filter(|age| age.tone(now) == tone).map(|age| age.issuer.clone()).collect();
     add(Tone::Bad, "CRL が古くなっています", "CRLs are stale", issuers(Tone::Bad), "crl-stale");
     add(Tone::Warning, "CRL がまもなく古くなります", "CRLs will be stale soon", issuers(Tone::Warning), "crl-stale");
     let suites = status.suites.iter().filter(|suite| suite.keys != Some(0) && suite.reserve == 0);
@@ -185,8 +189,14 @@ mod tests {
             let ages = CrlAge::of(cluster, &[crl(NOW, false), crl(long_ago, needed)], NOW);
             Vec::from_iter(ages.iter().map(|age| (age.lists, age.issued, age.tone(NOW) == Tone::Bad)))
         };
-        assert_eq!(shown(&cluster, false), [(1, NOW, false)]);
-        assert_eq!(shown(&cluster, true), [(2, long_ago, true)]);
+        assert_eq!(shown(&cluster, false), [(1, Some(NOW), false)]);
+        assert_eq!(shown(&cluster, true), [(2, Some(long_ago), true)]);
+        let successor = cards.under(2, "Cards", |_| {});
+        let anchors = vec![cards.anchor(), successor.anchor()];
+        assert_eq!(
+            shown(&ClusterRecord { anchors, ..cluster.clone() }, false),
+            [(0, None, true), (1, Some(NOW), false)]
+        );
         cluster.status_sources =
             vec![StatusSource { ca: cards.spki(), source: Source::Ocsp { responders: Vec::new() } }];
         assert_eq!(shown(&cluster, true), []);

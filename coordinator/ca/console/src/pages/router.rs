@@ -14,8 +14,8 @@ use warifu_pages::loopback::{protect_page, protect_response};
 use warifu_pages::{Language, negotiate_language};
 
 use super::{
-    applications, approval_batch, audit, batches, evidence, holder, holder_actions, holders, inbox, jobs, lists,
-    officers, overview, person, report, review, runbooks, work,
+    applications, approval_batch, audit, batches, done, evidence, holder, holder_actions, holders, inbox, jobs, lists,
+    officers, overview, person, report, review, runbooks, search, work,
 };
 use crate::access::{ENTRANCE, cookies, set_cookie};
 use crate::app::App;
@@ -27,6 +27,8 @@ use crate::posted_form::PostedForm;
 pub(crate) fn router(app: Arc<App>) -> Router {
     let pages = Router::new()
         .merge(work::routes())
+        .merge(done::routes())
+        .merge(search::routes())
         .merge(overview::routes())
         .merge(runbooks::routes())
         .merge(inbox::routes())
@@ -108,6 +110,7 @@ async fn admit(app: &App, root: &str, mut request: Request, next: Next) -> Respo
     let page = Page {
         language,
         officer: app.officer.clone(),
+        cluster: Arc::new(app.known_desk().cluster),
         form_token,
         root: root.to_owned(),
         path,

@@ -8,6 +8,7 @@ mod work;
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;
+use std::sync::Arc;
 
 use axum::body::to_bytes;
 use maud::{Markup, html};
@@ -16,8 +17,8 @@ use warifu_api::{
     ActiveCrl, AuthenticatorView, CredentialEvent, CredentialView, NodeReport, StatusAnswer, SuiteReport,
 };
 use warifu_application::{
-    Application, ApplicationSigner, ApplicationStatus, Dossier, Doubt, Findings, Identity, Licence, LicenceAnswer,
-    LicenceSource, LicenceVerdict, SignerKind, Stage, Task,
+    Application, ApplicationSigner, ApplicationStatus, Dossier, DossierPage, Doubt, Findings, Identity, Licence,
+    LicenceAnswer, LicenceSource, LicenceVerdict, SignerKind, Stage, Task,
 };
 use warifu_desk::audit::{Coverage, EventRow, HeardLog, SearchResult, Source};
 use warifu_desk::batch::{Line, Status};
@@ -36,15 +37,16 @@ use warifu_protocol::recovery_status::{LackingSite, Recoverable, RecoveryStatus}
 use warifu_protocol::renewal::{GeneratedKey, NextKey};
 use warifu_protocol::wire::{CredentialState, NodeStatus};
 use warifu_protocol::{
-    ApprovalRule, AuthenticatorKind, Binding, Blob, Checkpoint, ClusterRecord, CredentialChange, Epoch, InboxState,
-    LogId, NodeId, ObjectVersion, OfficerRole, OrderCommand, Origin, SubjectFields, UnixMillis,
+    ApprovalRule, AuthenticatorKind, Binding, Blob, Checkpoint, ClusterRecord, CommandClass, CredentialChange, Epoch,
+    InboxState, LogId, NodeId, ObjectVersion, OfficerRole, OrderCommand, Origin, SubjectFields, UnixMillis,
 };
 use warifu_testkit::{NOW, Officers, name, order_body, unapproved};
 
+use super::done::RecentOrders;
 use super::holder::Holder;
 use super::overview::Overview;
 use super::problems::{CrlAge, problems};
-use super::{application, applications, audit, batch_lines, holder, holders, inbox, lists, overview, runbooks};
+use super::{application, audit, batch_lines, done, holder, holders, inbox, lists, overview, runbooks};
 use crate::fields::Fields;
 use crate::page::{Page, Tab};
 use crate::tests::japanese_text;
@@ -214,6 +216,7 @@ fn holder_of(rows: usize) -> Holder {
         },
         sessions: Vec::new(),
         trail: html! {},
+        status: None,
     }
 }
 
@@ -392,14 +395,22 @@ fn views(page: &Page, cluster: &ClusterRecord, rows: usize) -> Vec<(&'static str
         ("overview", Tab::Overview, overview::view(page, &overview_of(cluster, rows))),
         ("holders", Tab::Holders, holders::view(page, &Ok(found))),
         ("holder", Tab::Holders, holder::view(page, &holder_of(rows))),
-        ("inbox", Tab::Inbox, inbox::list_view(page, &inbox::batches(all(rows, item)), &names, None)),
+        (
+            "orders",
+            Tab::Work,
+            RecentOrders { batches: inbox::batches(all(rows, item)), earlier: None }.view(page, &names),
+        ),
         ("batch", Tab::Batches, batch_lines::view(page, &all(rows, line))),
         ("sessions", Tab::Lists, lists::view(page, "sessions", &sessions, None)),
         ("facilities", Tab::Lists, lists::view(page, "facilities", &facilities, None)),
         ("terminals", Tab::Lists, lists::view(page, "terminals", &terminals, None)),
         ("pending", Tab::Lists, lists::view(page, "pending", &pending, None)),
-        ("applications", Tab::Applications, applications::list_view(page, "", &all(rows, dossier), None)),
-        ("application", Tab::Applications, application::view(page, &dossier(rows.min(2)))),
+        (
+            "applications",
+            Tab::Work,
+            done::applications_view(page, &DossierPage { applications: all(rows, dossier), ..DossierPage::default() }),
+        ),
+        ("application", Tab::Work, application::view(page, &dossier(rows.min(2)))),
         ("audit", Tab::Audit, audit::view(page, &Ok(Some(events(rows))), cluster.threshold)),
     ]
 }
@@ -413,6 +424,7 @@ pub(crate) fn page(language: Language, query: &str) -> Page {
     Page {
         language,
         officer,
+        cluster: Arc::new(cluster()),
         form_token: String::new(),
         root: String::new(),
         path: "/".to_owned(),
@@ -422,11 +434,19 @@ pub(crate) fn page(language: Language, query: &str) -> Page {
     }
 }
 
+/// Returns a Japanese page of an officer who approves this class.
+fn page_for(class: CommandClass) -> Page {
+    let page = page(Language::Japanese, "");
+    let officer =
+        page.cluster.officers.iter().find(|one| page.cluster.role_approves(one.role, class)).expect("an officer");
+    Page { officer: officer.clone(), ..page }
+}
+
 #[tokio::test]
 async fn names_stay_text_on_long_pages() {
     let (cluster, directory) = (cluster(), std::env::var_os("WARIFU_CONSOLE_PAGES").map(PathBuf::from));
     for (language, rows) in [Language::Japanese, Language::English].into_iter().flat_map(|it| [(it, 0), (it, 1_000)]) {
-        let page = Page { waiting: rows, ..page(language, "") };
+        let page = Page { waiting: rows as u64, ..page(language, "") };
         for (view, tab, content) in views(&page, &cluster, rows) {
             let body = to_bytes(page.show(tab, view, &content).into_body(), usize::MAX).await.expect("a body");
             let text = String::from_utf8_lossy(&body);
@@ -566,7 +586,8 @@ fn a_holders_page_offers_the_next_step_of_a_change_of_key() {
         let mut shown = holder_of(0);
         shown.details.keys.next = next;
         shown.details.keys.notes = vec![KeyNote::OwesRevocation, KeyNote::Past2030];
-        let text = holder::view(&page(Language::Japanese, ""), &shown).0;
+        let pages = [CommandClass::NextKey, CommandClass::Destroy, CommandClass::InstallCertificate].map(page_for);
+        let text = pages.map(|page| holder::view(&page, &shown).0).concat();
         assert_eq!(["/next-key?", "/cancel-next-key?", "/next-csr?"].map(|action| text.contains(action)), expected);
         assert!(japanese_text(&text).contains("superseded"), "{text}");
     }
@@ -578,4 +599,13 @@ fn an_empty_or_unknown_condition_selects_nobody() {
         |form: &str| super::keys::selection(&Fields::parse(form.as_bytes())).ok().map(|found| found.is_some());
     let forms = ["suite=&origin=&ends=", "origin=imported", "suite=rsa&origin=stolen"];
     assert_eq!(forms.map(selection), [Some(false), Some(true), None]);
+}
+
+#[test]
+fn a_reason_not_to_sign_looks_unlike_a_remark() {
+    let class = |note| crate::words::key_notes(Language::English, &[note]).0.contains("banner bad");
+    assert_eq!(
+        [KeyNote::SameKeyWhileSuspended, KeyNote::StaysSuspended, KeyNote::Past2030].map(class),
+        [true, false, false]
+    );
 }

@@ -82,7 +82,7 @@ async fn an_order_that_is_forged_or_outdated_gets_no_form_for_the_passphrase() {
     let table = [
         (InboxEntry { order: other, ..honest.clone() }, "does not match its hash"),
         (unsigned, "No valid signature"),
-        (InboxEntry { state: outdated, ..honest.clone() }, "Its object has changed"),
+        (InboxEntry { state: outdated, ..honest.clone() }, "its object has changed"),
         (InboxEntry { state: blocked, ..honest.clone() }, "&lt;i&gt;\\u{202e}"),
     ];
     for (entry, expected) in table {
@@ -235,4 +235,52 @@ async fn batch_is_doubted_only_if_an_order_is_hidden() {
         let page = fixture.follow(fixture.post("/sitting", &[("batch", &batch.to_string())]).await).await;
         assert_eq!(page.body.contains("not exactly the batch"), shown == 1);
     }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn rows_of_other_pages_are_signed_only_on_request_and_an_unticked_row_never() {
+    let fixture = Fixture::entered().await;
+    let [ticked, unticked, elsewhere] =
+        [1, 2, 3].map(|number| post(&fixture, number, resume(number)).batch.to_string());
+    let mut fields = vec![("batch", ticked.as_str()), ("shown", &ticked), ("shown", &unticked)];
+    for expected in [vec![ticked.clone()], vec![ticked.clone(), elsewhere]] {
+        let page = fixture.follow(fixture.post("/sitting", &fields).await).await;
+        assert_eq!(page.between("<code class=\"digest\">", "<"), expected);
+        fields.push(("others", "on"));
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_new_ca_is_shown_by_name_and_fingerprint() {
+    let fixture = Fixture::entered().await;
+    let ca = warifu_testkit::Ca::named(warifu_protocol::AnchorKind::HpkiSigning, "Successor");
+    let fingerprint = hex::encode(warifu_protocol::canonical::sha256(ca.der.as_slice()));
+    let entry = fixture.entry(1, OrderCommand::UpdateAnchors { anchors: vec![ca.anchor()] }, None);
+    let order = format!("/inbox/{}", entry.batch);
+    fixture.show(&[entry]);
+    for path in ["/", &order] {
+        for language in ["en", "ja"] {
+            let body = fixture.get(&format!("{path}?lang={language}")).await.body;
+            assert!(body.contains("CN=Successor") && body.contains(&fingerprint), "{path}: {body}");
+        }
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn one_search_finds_holders_with_their_orders_and_officers_with_their_approvals() {
+    let fixture = Fixture::entered().await;
+    let [first, second] = [1, 2].map(|number| format!("/inbox/{}", post(&fixture, number, resume(number)).batch));
+    for (words, expected) in
+        [("dr-2", [true, false, true, false]), ("operator-1", [false, true, true, true]), ("nobody", [false; 4])]
+    {
+        let body = fixture.get(&format!("/search?q={words}")).await.body;
+        assert_eq!(
+            ["href=\"/holders/", &first, &second, "<h2>Officers"].map(|part| body.contains(part)),
+            expected,
+            "{words}: {body}"
+        );
+    }
+    fixture.coordinator.lie(paths::DIRECTORY, Lie::Unknown);
+    let body = fixture.get("/search?q=operator-1").await.body;
+    assert!(body.contains(&first) && !body.contains("No holder matches"), "{body}");
 }

@@ -6,10 +6,20 @@ use warifu_coordinator_testkit::Lie;
 
 use super::fixture::{Answer, Fixture, HERE, OWN_ORIGIN};
 
-const PAGES: [&str; 9] =
-    ["/", "/inbox", "/holders", "/holders.csv", "/batches", "/lists/sessions", "/officers", "/audit", "/nothing"];
+const PAGES: [&str; 10] = [
+    "/",
+    "/done",
+    "/search?q=a",
+    "/holders",
+    "/holders.csv",
+    "/batches",
+    "/lists/sessions",
+    "/officers",
+    "/audit",
+    "/nothing",
+];
 const FORMS: [&str; 11] = [
-    "/applications/accept",
+    "/applications/continue",
     "/sitting",
     "/leave",
     "/officers",

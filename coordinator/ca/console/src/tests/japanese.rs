@@ -36,9 +36,7 @@ pub(crate) fn japanese_text(page: &str) -> String {
 async fn read(fixture: &Fixture, entry: InboxEntry) -> String {
     let path = format!("/inbox/{}?lang=ja", entry.batch);
     fixture.show(&[entry]);
-    for tray in ["mine", "pending"] {
-        japanese_text(&fixture.get(&format!("/inbox?lang=ja&tray={tray}")).await.body);
-    }
+    japanese_text(&fixture.get("/search?lang=ja&q=operator-1").await.body);
     japanese_text(&fixture.get(&path).await.body)
 }
 

@@ -70,12 +70,19 @@ async fn full_inbox_shows_every_open_order() {
     entries[1..].iter_mut().for_each(|entry| entry.state = InboxState::Done { at: now() });
     let open = entries[0].batch.to_string();
     console.coordinator.lie(paths::INBOX_LOOKUP, Lie::answers(move |query| Some(sparse_page(&entries, &query))));
-    assert!(console.get("/inbox?tray=pending").await.body.contains(&open));
+    assert!(console.get("/").await.body.contains(&open));
     assert_eq!(console.coordinator.calls(paths::INBOX_LOOKUP), 3);
-    for (query, shown) in
-        [("", "Done (1+)"), ("", "changes=3072"), ("changes=3072", "Done (6+)"), ("q=operator", "Done (19)")]
-    {
-        let body = console.get(&format!("/inbox?tray=done&{query}")).await.body;
-        assert!(body.contains(shown), "{query}: {body}");
+    for (path, batches, offers_earlier) in [
+        ("/done", 1, true),
+        ("/done?changes=3072", 6, true),
+        ("/done?changes=12288", 19, false),
+        ("/search?q=operator", 2, true),
+    ] {
+        let body = console.get(path).await.body;
+        assert_eq!(
+            (body.matches("/inbox/").count(), body.contains("earlier orders")),
+            (batches, offers_earlier),
+            "{path}"
+        );
     }
 }

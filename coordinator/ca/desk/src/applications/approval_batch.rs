@@ -233,6 +233,18 @@ impl ApprovalBatch {
         &self.dossiers[..self.dossiers.partition_point(|one| self.decides || self.verdicts.contains_key(&one.id()))]
     }
 
+    /// Returns true if the officer accepts an application.
+    #[must_use]
+    pub fn accepts(&self) -> bool {
+        self.verdicts.values().any(|verdict| matches!(verdict, OfficerVerdict::Accept { .. }))
+    }
+
+    /// Returns all applications that it advances, as this machine has verified them.
+    #[must_use]
+    pub fn applications(&self) -> &[Dossier] {
+        &self.dossiers
+    }
+
     /// Returns the applications that the checks before this approval batch have left out.
     #[must_use]
     pub fn left_out(&self) -> &[LeftOut] {

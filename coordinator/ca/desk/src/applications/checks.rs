@@ -6,13 +6,12 @@ use futures::{StreamExt as _, stream};
 use warifu_api::retry::patiently;
 use warifu_application::{Dossier, Doubt, Hold, OfficerVerdict, RegistrarClient, RegistrarError, Stage};
 use warifu_client::error::ErrorKind;
-use warifu_facts::applications::{Obstacle, carries_out, credentials_of};
+use warifu_facts::applications::{Need, Obstacle, carries_out, credentials_of};
 use warifu_pages::{Explain as _, Text, text};
-use warifu_protocol::{CredentialChange, CredentialId, InboxState, OrderCommand};
+use warifu_protocol::{ClusterRecord, CredentialChange, CredentialId, InboxState, OrderCommand};
 
 use super::outcome::{LeftOut, about};
-use super::registrar::{Verified, verify};
-use super::survey::applied_cluster;
+use super::survey::Survey;
 use crate::facts::Sites;
 use crate::inbox::{Inbox, Item};
 use crate::orders::RequestFault;
@@ -155,8 +154,8 @@ fn may_carry_out(item: &Item) -> bool {
     item.state.is_open() && !is_blocked && item.command().is_some_and(is_irreversible)
 }
 
-/// As [`hold_back`], and blocks every handover. It also verifies the applications on this machine, and blocks the items
-/// of those that fail.
+/// As [`hold_back`], and blocks every handover. It also checks the applications against their signed files and the
+/// sites' facts, as an approval batch does, and blocks the items of those that fail.
 ///
 /// # Errors
 /// If items are blocked because the registrar does not answer, or is not named.
@@ -174,24 +173,52 @@ pub async fn hold_back_unverified(
     if stated.is_empty() {
         return Ok(stated);
     }
-    let verify = async { verify(client, stated.clone(), &applied_cluster(inbox).await?).await };
-    let judge = |Verified { dossier, distrust }| (dossier, distrust.map(|obstacle| obstacle.text()));
-    let judged: Vec<(Dossier, Option<Text>)> = match verify.await {
-        Ok(verified) => verified.into_iter().map(judge).collect(),
-        Err(error) => stated.into_iter().map(|dossier| (dossier, Some(error.text()))).collect(),
-    };
-    let faults: BTreeMap<_, _> =
-        judged.iter().filter_map(|(one, fault)| Some((one.status.credential, about(one, fault.clone()?)))).collect();
-    for item in items.iter_mut().filter(|item| item.state.is_open()) {
-        let credentials = item.command().filter(|command| is_irreversible(command)).map(credentials_of);
-        if let Some(fault) = credentials.into_iter().flatten().find_map(|id| faults.get(&id)) {
-            item.block(fault.clone());
+    let survey = Survey::take(inbox, client, stated.clone()).await;
+    let applications = survey.as_ref().map(|survey| survey.applications.as_slice()).unwrap_or_default();
+    let surveyed = BTreeMap::from_iter(applications.iter().map(|one| (one.0.status.credential, one)));
+    let by_credential = BTreeMap::from_iter(stated.iter().map(|one| (one.status.credential, one)));
+    for item in items.iter_mut().filter(|item| may_carry_out(item)) {
+        let fault_of = |credential| match &survey {
+            Ok(survey) => {
+                let (dossier, need) = surveyed.get(&credential)?;
+                Some(about(dossier, fault(item.command()?, dossier, need, survey, &inbox.desk().cluster)?))
+            }
+            Err(error) => Some(about(by_credential.get(&credential)?, error.text())),
+        };
+        if let Some(fault) = item.credentials().into_iter().find_map(fault_of) {
+            item.block(fault);
         }
     }
-    Ok(judged.into_iter().map(|(dossier, _)| dossier).collect())
+    Ok(survey.map_or(stated, |survey| survey.applications.into_iter().map(|(dossier, _)| dossier).collect()))
 }
 
-pub(super) fn is_irreversible(command: &OrderCommand) -> bool {
+/// Returns the reason why an approval batch would not sign this order for the application.
+fn fault(
+    command: &OrderCommand,
+    dossier: &Dossier,
+    need: &Need,
+    survey: &Survey,
+    cluster: &ClusterRecord,
+) -> Option<Text> {
+    if let Need::Blocked(obstacle) = need {
+        return Some(obstacle.text());
+    }
+    if !is_accepted(dossier) {
+        return Some(Obstacle::NotAccepted.text());
+    }
+    let own = command.ordered_keys()?.iter().find(|one| one.credential == dossier.status.credential)?;
+    let application = &dossier.application;
+    if own.holder != application.holder() || application.subject().ok().as_ref() != Some(&own.subject) {
+        return Some(text!(
+            "鍵の指示の名義が、申請書と異なります。",
+            "the order for her key names another holder or subject"
+        ));
+    }
+    let departure = survey.terms.departure(command, cluster)?;
+    Some(text!("指示が鍵の条件に合いません（{departure}）。", "the order {departure}"))
+}
+
+pub(crate) fn is_irreversible(command: &OrderCommand) -> bool {
     use OrderCommand::{
         BindAuthenticator, BindByHandover, BindWithNotice, GenerateNextKeys, InstallCertificate, Rename, SwitchKey,
     };

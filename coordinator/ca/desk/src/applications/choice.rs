@@ -11,7 +11,7 @@ use warifu_protocol::{CredentialId, OfficerEntry, OrderCommand, Sha256};
 
 use super::approval_batch::{ApprovalBatch, doubts};
 use super::checks::{Unchecked, change, hold_back_applicants, hold_back_handovers, is_accepted, is_irreversible};
-use super::duplicates::{asks_for_keys, moot};
+use super::duplicates::moot;
 use super::error::ApplicationError;
 use super::orders::{Agenda, Selection};
 use super::outcome::{LeftOut, Row, RowState};
@@ -79,16 +79,9 @@ impl Open {
             && (self.failure.is_some() || item.credentials().iter().any(|id| self.damaged.contains(id)))
     }
 
-    /// Returns the chosen applications, those behind the chosen batches, and those that share an order for keys with them.
-    fn chosen(&self, choice: &Choice, items: &[Item]) -> Vec<Dossier> {
-        let mut ids = choice.applications.clone();
-        for item in items {
-            let behind = self.behind(item);
-            let is_shared = item.command().is_some_and(asks_for_keys) && behind.iter().any(|id| ids.contains(id));
-            if is_shared || choice.batches.contains(&item.batch) {
-                ids.extend(behind);
-            }
-        }
+    /// Returns the chosen applications, the oldest first. No other is signed for, even if it shares an order with one of them.
+    fn chosen(&self, choice: &Choice) -> Vec<Dossier> {
+        let ids = &choice.applications;
         let mut chosen =
             Vec::from_iter(self.by_credential.values().flatten().filter(|one| ids.contains(&one.id())).cloned());
         chosen.sort_by_key(|one| one.status.received_at);
@@ -111,7 +104,7 @@ impl ApprovalBatch {
         let registrar = registrar.filter(|_| !choice.has_only_stops(&items));
         let has_stop = items.iter().any(|item| choice.batches.contains(&item.batch) && item.is_stop_for(officer));
         let open = Open::read(registrar.as_ref(), has_stop).await;
-        let chosen = open.chosen(choice, &items);
+        let chosen = open.chosen(choice);
         let mut approval_batch = Self::new(inbox.clone(), None, Vec::new(), Agenda::default());
         if let Some(registrar) = registrar.filter(|_| !chosen.is_empty()) {
             match in_time(has_stop, Box::pin(Self::of_applications(inbox, registrar, &chosen, officer))).await {
@@ -122,7 +115,7 @@ impl ApprovalBatch {
             }
         }
         approval_batch.isolates = true;
-        approval_batch.note_differences(choice, &chosen, &open);
+        approval_batch.note_missing(choice, &chosen, &open);
         approval_batch.add_batches(choice, items, &open, officer).await;
         let approved = BTreeSet::from_iter(approval_batch.batches.own.iter().map(|item| item.batch));
         listed.retain(|item| approved.contains(&item.batch));
@@ -159,15 +152,8 @@ impl ApprovalBatch {
         Ok(approval_batch)
     }
 
-    /// Marks the applications that she did not choose, and those that she chose in vain.
-    fn note_differences(&mut self, choice: &Choice, chosen: &[Dossier], open: &Open) {
-        let added = text!(
-            "選択されていませんが、選択した行と同じ指示に含まれるため、一緒に進めます。",
-            "it was not chosen, but shares an order with a chosen row"
-        );
-        for row in self.rows.values_mut().filter(|row| !choice.applications.contains(&row.id)) {
-            row.note(RowState::Waiting, added.clone());
-        }
+    /// Marks the applications that she chose in vain.
+    fn note_missing(&mut self, choice: &Choice, chosen: &[Dossier], open: &Open) {
         let found = BTreeSet::from_iter(chosen.iter().map(Dossier::id));
         for id in choice.applications.difference(&found) {
             let mut row = Row::of_application(*id, None);
@@ -187,7 +173,14 @@ impl ApprovalBatch {
         }
         // Only its application's checks can admit an order that carries one out.
         let planned = BTreeSet::from_iter(self.agenda.own.iter().chain(self.declined()).map(|item| item.digest));
-        items.retain(|item| !planned.contains(&item.digest) && open.behind(item).is_empty());
+        items.retain(|item| !planned.contains(&item.digest));
+        for item in items.extract_if(.., |item| !open.behind(item).is_empty()) {
+            let text = text!(
+                "申請に伴う指示には、署名していません。その申請の行を選んでください。",
+                "an order that carries out an application is signed only with that application's row"
+            );
+            self.batch_row(item.batch).note(RowState::Waiting, text);
+        }
         self.name_batches(&items).await;
         let needless = moot(&self.inbox, items.clone(), officer).await;
         self.batches.close(needless);

@@ -95,14 +95,20 @@ pub(super) enum Selection {
     Named,
     /// All that are decided.
     All,
-    /// Rows of the work list, with all that share their orders. A failure concerns only its own rows.
+    /// Rows of the work list. A failure concerns only its own rows.
     Rows,
 }
 
 impl Selection {
-    /// Returns true if an application that shares an order with these, and is not among them, cannot go on.
+    /// Returns true if an order that these share with another application is written again for them alone.
     pub(super) const fn is_whole(self) -> bool {
         matches!(self, Self::All | Self::Rows)
+    }
+
+    /// Returns the most keys that one request for the sites has. A row has its own order, so that leaving it out or refusing
+    /// it costs no other row an approval.
+    const fn keys_per_request(self) -> usize {
+        if matches!(self, Self::Rows) { 1 } else { usize::MAX }
     }
 }
 
@@ -359,8 +365,11 @@ impl<'a> Planner<'a> {
             return Err(ApplicationError::Dealer { dealer: dealer.clone() });
         }
         self.agenda.new_keys = Some(keys.clone());
-        let plan = self.desk.plan(Request::Enrol(enrolments, keys), &Silent).await?;
-        self.agenda.new.extend_from_slice(plan.orders());
+        let is_at_sites = matches!(keys, NewKeys::RsaAtSites(_));
+        for part in enrolments.chunks(if is_at_sites { self.selection.keys_per_request() } else { usize::MAX }) {
+            let plan = self.desk.plan(Request::Enrol(part.to_vec(), keys.clone()), &Silent).await?;
+            self.agenda.new.extend_from_slice(plan.orders());
+        }
         Ok(())
     }
 
@@ -398,13 +407,12 @@ impl<'a> Planner<'a> {
                 key: new_handle(dossier),
             });
         }
-        if keys.is_empty() {
-            return;
-        }
-        match self.desk.plan(Request::NextKeys { keys: keys.clone(), size }, &Silent).await {
-            Ok(plan) => self.agenda.new.extend_from_slice(plan.orders()),
-            // Sites that cannot generate must not hold up the cards and certificates of this approval batch.
-            Err(error) => keys.iter().for_each(|one| self.wait(by_credential[&one.credential], error.text())),
+        for keys in keys.chunks(self.selection.keys_per_request()) {
+            match self.desk.plan(Request::NextKeys { keys: keys.to_vec(), size }, &Silent).await {
+                Ok(plan) => self.agenda.new.extend_from_slice(plan.orders()),
+                // Sites that cannot generate must not hold up the cards and certificates of this approval batch.
+                Err(error) => keys.iter().for_each(|one| self.wait(by_credential[&one.credential], error.text())),
+            }
         }
     }
 

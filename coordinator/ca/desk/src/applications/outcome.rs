@@ -7,7 +7,7 @@ use warifu_pages::{Text, text};
 use warifu_protocol::{InboxState, Reference, Sha256};
 
 use crate::inbox::Item;
-use crate::orders::{OrderStatus, awaits_backup, awaits_card_status};
+use crate::orders::{OrderStatus, runs_by_itself};
 
 /// What an approval batch has done, and what it has not.
 #[derive(Debug, Default)]
@@ -47,7 +47,7 @@ pub enum RowState {
     Failed,
     /// The registrar or the sites did not answer.
     Unknown,
-    /// She has signed for a stop or a refusal that is not yet in full effect.
+    /// She has signed for a stop or a refusal that is not yet in full effect, or for an order that is blocked.
     Unfinished,
     Signed,
     /// She has signed nothing for it.
@@ -96,11 +96,10 @@ impl Row {
     pub(super) fn add(&mut self, item: &Item, declined: bool) {
         let is_stop = item.command().is_some_and(|command| command.is_stopping());
         self.state = self.state.min(match &item.state {
-            state if declined || awaits_backup(state) || awaits_card_status(state) => RowState::Signed,
-            InboxState::Blocked { .. }
-            | InboxState::Outdated { .. }
-            | InboxState::Declined { .. }
-            | InboxState::Expired => RowState::Failed,
+            state if declined || runs_by_itself(state) => RowState::Signed,
+            // The nodes still apply it if its obstacle goes.
+            InboxState::Blocked { .. } => RowState::Unfinished,
+            InboxState::Outdated { .. } | InboxState::Declined { .. } | InboxState::Expired => RowState::Failed,
             state if item.caveat.is_some() || (is_stop && state.is_open()) => RowState::Unfinished,
             _ => RowState::Signed,
         });

@@ -59,19 +59,15 @@ impl ApprovalBatch {
         Resumption { inbox, registrar, officer, progress, waits_since: Some(Instant::now()) }.some(limit).await
     }
 
-    /// As [`Self::resume`] for `only`, or else as [`Self::resume_some`], but it waits for nothing.
+    /// As [`Self::resume`] for one application, but it waits for nothing.
     pub async fn resume_ready(
         inbox: Inbox,
         registrar: RegistrarClient,
-        only: Option<Sha256>,
-        limit: NonZeroUsize,
+        only: Sha256,
         officer: &OfficerEntry,
     ) -> Result<Self, ApplicationError> {
         let resumption = Resumption { inbox, registrar, officer, progress: &Silent, waits_since: None };
-        match only {
-            Some(id) => resumption.part(&Part::of(&[id]), Selection::Named).await,
-            None => resumption.some(limit).await,
-        }
+        resumption.part(&Part::of(&[only]), Selection::Named).await
     }
 }
 

@@ -80,7 +80,7 @@ impl Survey {
 
 /// Returns the cluster whose CAs vouch for applicants. An inbox opens without facts too, so its roster may still have a CA
 /// that was dropped, or hide a conversion.
-pub(super) async fn applied_cluster(inbox: &Inbox) -> Result<ClusterRecord, ApplicationError> {
+async fn applied_cluster(inbox: &Inbox) -> Result<ClusterRecord, ApplicationError> {
     Ok(inbox.sites().applied_roster().await?.cluster().clone())
 }
 

@@ -2,6 +2,8 @@
 
 use warifu_sheet::{Column, HOLDER_COLUMN, LICENCE_COLUMN, NAME_COLUMN, NUMBER_COLUMN};
 
+use crate::lists::{KANA, KANJI};
+
 const fn identifier(plain: &'static [&'static str], vague: &'static [&'static str]) -> Column {
     Column { plain, vague, is_required: true, is_identifier: true }
 }
@@ -15,32 +17,13 @@ pub(super) const HOLDER: Column = HOLDER_COLUMN;
 pub(super) const CREDENTIAL: Column = identifier(&["credential", "credential_id"], &[]);
 pub(super) const REASON: Column =
     optional(&["reason", "理由", "事由", "失効理由", "失効事由", "停止理由", "永久停止理由", "停止事由"], &[]);
-pub(super) const KANJI: Column = optional(
-    &["kanji", "name (kanji)", "kanji name", "japanese name", "漢字", "漢字氏名", "氏名(漢字)", "名前(漢字)"],
-    &["氏名", "名前", "お名前"],
-);
-pub(super) const KANA: Column = optional(
-    &[
-        "kana",
-        "name (kana)",
-        "kana name",
-        "furigana",
-        "カナ氏名",
-        "氏名(カナ)",
-        "氏名(かな)",
-        "氏名(フリガナ)",
-        "氏名(ふりがな)",
-    ],
-    &["フリガナ", "ふりがな", "カナ", "かな", "よみがな", "ヨミガナ", "読み", "ﾌﾘｶﾞﾅ", "ｶﾅ"],
-);
-
 pub(super) const NAME_PART: Column = optional(
     &["surname", "family name", "last name", "given name", "first name", "姓", "氏", "名", "セイ", "メイ"],
     &[],
 );
 pub(super) const LICENCE: Column = LICENCE_COLUMN;
 const OTHER_NAME: Column =
-    optional(&["name", "加入者名", "加入者氏名", "利用者名", "利用者氏名", "医師名", "医師氏名"], &[]);
+    optional(&["name", "加入者名", "利用者名", "医師名", "歯科医師名", "薬剤師名", "姓名"], &["*氏名"]);
 /// The columns that say whom a line means.
 pub(super) const PERSON: [&Column; 8] =
     [&CREDENTIAL, &NUMBER_COLUMN, &LICENCE, &OTHER_NAME, &KANJI, &KANA, &NAME_COLUMN, &NAME_PART];

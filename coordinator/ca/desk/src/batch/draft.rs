@@ -2,18 +2,19 @@
 
 use warifu_pages::{Explain as _, text};
 use warifu_protocol::directory::{Annotation, Naming, ORDER_ENTRIES_MAX};
-use warifu_protocol::{Note, OrderCommand};
+use warifu_protocol::{Note, NoteError, OrderCommand};
 
 use super::line::{Line, Status};
 use super::reason::Reason;
 use crate::Desk;
 use crate::facts::Sites;
+use crate::lists::Reading;
 use crate::orders::{OrderFile, UNVERSIONED};
 
 /// The lines and orders so far.
 pub(super) struct Draft<'a> {
     pub(super) desk: &'a Desk,
-    pub(super) reading: Option<String>,
+    pub(super) reading: Option<Reading>,
     pub(super) repeats: Vec<Repeat>,
     lines: Vec<Line>,
     orders: Vec<OrderFile>,
@@ -101,5 +102,9 @@ impl<'a> Draft<'a> {
 /// Reads an optional cell with a name.
 pub(super) fn optional_name(cell: &str) -> Result<Option<Note>, Reason> {
     let name = (!cell.is_empty()).then(|| cell.parse::<Note>()).transpose();
-    name.map_err(|error| Reason::Text { what: text!("名前", "name"), rule: error.text() })
+    name.map_err(|error| refused_name(&error))
+}
+
+pub(super) fn refused_name(error: &NoteError) -> Reason {
+    Reason::Text { what: text!("名前", "name"), rule: error.text() }
 }

@@ -5,29 +5,29 @@ use std::collections::BTreeMap;
 use warifu_api::ApiClient;
 use warifu_core::directory::fold;
 use warifu_pages::{Explain as _, Text, text};
-use warifu_protocol::directory::{HolderRow, Lookup, Naming, ORDER_ENTRIES_MAX};
+use warifu_protocol::directory::{HolderRow, Lookup};
 use warifu_protocol::wire::CredentialState;
-use warifu_protocol::{CredentialId, Enrolment, Name, OrderCommand, Reference, SubjectFields};
+use warifu_protocol::{CredentialId, Enrolment, Name, Reference, SubjectFields};
 use warifu_sheet::{HolderList, ListedHolder, RowFault, read_holders};
 
-use super::columns::{HOLDER, KANA, KANJI};
+use super::draft::refused_name;
 use super::error::BatchError;
 use super::input::List;
 use super::line::{Line, Status};
-use super::names::{JapaneseNames, japanese_names};
+use super::names::name_requests;
 use super::reason::Reason;
 use crate::credential::find_enrolled;
 use crate::delivery::waiting_enrolments;
 use crate::directory::{DirectoryError, look_up};
 use crate::facts::FactsError;
+use crate::lists::{JapaneseNames, Reading, listed_names};
 use crate::{Desk, NewKeys, Remedy, Request};
 
 /// The holders of a list, and what is to become of each.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct EnrolmentPlan {
     pub lines: Vec<Line>,
-    /// A description of the list's format.
-    pub reading: String,
+    pub reading: Reading,
     /// What could not be checked or read.
     pub warnings: Vec<Text>,
     /// The input that would make an invalid line valid, if there is one.
@@ -57,10 +57,10 @@ impl EnrolmentPlan {
     #[must_use]
     pub fn of_one(holder: Name, subject: SubjectFields) -> Self {
         let holders = vec![ListedHolder { line: 1, holder, subject }];
-        Self::of("", HolderList { holders, faults: Vec::new(), reading: String::new() })
+        Self::of("", HolderList { holders, faults: Vec::new(), reading: String::new(), ignored: Vec::new() })
     }
 
-    fn of(source: &str, HolderList { holders, faults, reading }: HolderList) -> Self {
+    fn of(source: &str, HolderList { holders, faults, reading, ignored }: HolderList) -> Self {
         let (mut rows, mut first) = (Vec::new(), BTreeMap::new());
         for fault in &faults {
             let mut line = Line { line: Some(fault.line), ..Line::of(source) };
@@ -87,7 +87,7 @@ impl EnrolmentPlan {
         let (lines, new): (Vec<_>, Vec<_>) = rows.into_iter().unzip();
         Self {
             lines,
-            reading,
+            reading: Reading { format: reading, ignored, ..Reading::default() },
             warnings: Vec::new(),
             remedy: faults.iter().find_map(Remedy::of_line),
             new: new.into_iter().enumerate().filter_map(|(place, one)| Some((place, one?))).collect(),
@@ -97,17 +97,14 @@ impl EnrolmentPlan {
 
     /// Reads the columns `kanji` and `kana`. A fault in them does not stop an enrolment, because a name can be recorded later.
     fn read_names(&mut self, list: &List) {
-        let sheet = match list.sheet([&HOLDER, &KANJI, &KANA]) {
-            Ok(sheet) => sheet,
+        let mut listed = match listed_names(&list.input.bytes, list.as_written, &mut self.reading.ignored) {
+            Ok(listed) => listed,
             Err(error) => return self.warnings.push(Reason::NameLeftOut { reason: error.text() }.text()),
         };
-        let mut wanted = BTreeMap::from_iter(self.new.iter().map(|(place, one)| (one.holder.as_str(), *place)));
-        for row in sheet.rows.iter().filter(|row| sheet.has_header && row.fault.is_none()) {
-            let [holder, kanji, kana] = &row.values;
-            let Some(place) = wanted.remove(holder.to_ascii_lowercase().as_str()) else { continue };
-            match japanese_names(kanji, kana) {
-                Ok(names) => self.names.extend(names.map(|names| (place, names))),
-                Err(reason) => self.lines[place].warn(&Reason::NameLeftOut { reason: reason.text() }),
+        for (place, one) in &self.new {
+            match listed.remove(one.holder.as_str()).transpose() {
+                Ok(names) => self.names.extend(names.map(|names| (*place, names))),
+                Err(error) => self.lines[*place].warn(&Reason::NameLeftOut { reason: refused_name(&error).text() }),
             }
         }
     }
@@ -203,13 +200,8 @@ impl EnrolmentPlan {
     /// Returns the requests that record the new holders' names. The officers who approve such keys can approve them.
     #[must_use]
     pub fn name_requests(&self, keys: &NewKeys) -> Vec<Request> {
-        let names = Vec::from_iter(self.new.iter().filter_map(|(place, one)| {
-            let (kanji, kana) = self.names.get(place)?.clone();
-            Some(Naming::Holder { credential: one.credential, kanji, kana })
-        }));
-        let with_keys = *keys != NewKeys::Ed25519;
-        let request = |names: &[Naming]| Request::order(OrderCommand::RecordNames { names: names.to_vec(), with_keys });
-        names.chunks(ORDER_ENTRIES_MAX).map(request).collect()
+        let names = self.new.iter().filter_map(|(place, one)| Some((one.credential, self.names.get(place)?.clone())));
+        name_requests(names, *keys != NewKeys::Ed25519)
     }
 
     /// Returns the requests for the keys, and then those for the names.
@@ -222,6 +214,7 @@ impl EnrolmentPlan {
 
 #[cfg(test)]
 mod tests {
+    use warifu_protocol::OrderCommand;
     use warifu_testkit::World;
     use warifu_threshold::rsa::KeySize;
 

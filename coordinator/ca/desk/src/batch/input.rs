@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use warifu_client::files;
 use warifu_sheet::{Column, ListError, NAME_COLUMN, NUMBER_COLUMN, Sheet, SheetRow, read_sheet_with, to_csv};
 
-use super::columns::{HOLDER, PERSON};
+use super::columns::{CREDENTIAL, HOLDER, PERSON};
 use super::error::BatchError;
 use super::line::Line;
 
@@ -77,8 +77,21 @@ impl List {
         }
     }
 
+    /// Reads a list whose first column names a holder, or else a credential.
+    pub(super) fn holders_sheet<const N: usize>(&self, mut columns: [&Column; N]) -> Result<Sheet<N>, BatchError> {
+        let mut sheet = self.sheet(columns)?;
+        if !sheet.has_header {
+            columns[0] = &CREDENTIAL;
+            sheet = Some(self.sheet(columns)?).filter(|sheet| sheet.has_header).unwrap_or(sheet);
+        }
+        if !sheet.has_header {
+            self.check_no_header()?;
+        }
+        Ok(sheet)
+    }
+
     /// Refuses a list that has a header after all, which describes people and lacks their identifiers.
-    pub(super) fn check_no_header(&self) -> Result<(), BatchError> {
+    fn check_no_header(&self) -> Result<(), BatchError> {
         match self.sheet([&HOLDER, &NUMBER_COLUMN, &NAME_COLUMN]) {
             Err(BatchError::List { name, source: ListError::ColumnMissing { line, found, .. } }) => {
                 Err(BatchError::NoHolderColumn { name, line, found })

@@ -10,6 +10,7 @@ use warifu_protocol::{CredentialId, OrderId};
 
 use super::reason::Mention;
 use crate::directory::Tabular;
+use crate::lists::Reading;
 use crate::receipts::ReceiptsFile;
 
 /// One line of a list, or one file of a directory.
@@ -47,6 +48,8 @@ pub enum Status {
     AlreadyDone,
     /// An approved switch waits in the inbox until its key is backed up.
     AwaitsBackup,
+    /// An approved order waits in the inbox for a fresh CRL.
+    AwaitsCrl,
     /// The change waits in the inbox for further approvals.
     InInbox,
     /// A revocation waits in the inbox, and its credential is suspended meanwhile.
@@ -55,6 +58,8 @@ pub enum Status {
     NotSent,
     /// The change may or may not have been made. Running the batch again is safe.
     Unknown,
+    /// The nodes cannot apply the approved order now. It runs if that changes, unless an officer declines it.
+    Blocked,
     /// The cluster refused the change.
     Failed,
     /// The line is wrong, and has no order.
@@ -65,6 +70,9 @@ pub enum Status {
 #[derive(Clone, PartialEq, Eq, Debug, Serialize)]
 pub struct Report {
     pub lines: Vec<Line>,
+    /// Absent if the batch has no list.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub columns: Option<Reading>,
     /// The nodes' receipts for each stop.
     #[serde(skip)]
     pub receipts: Vec<ReceiptsFile>,
@@ -146,10 +154,12 @@ impl fmt::Display for Status {
             Self::Done => "done",
             Self::AlreadyDone => "already done",
             Self::AwaitsBackup => "waiting for a backup",
+            Self::AwaitsCrl => "waiting for a CRL",
             Self::InInbox => "in the inbox",
             Self::Suspended => "suspended, not revoked",
             Self::NotSent => "NOT SENT",
             Self::Unknown => "UNKNOWN",
+            Self::Blocked => "BLOCKED",
             Self::Failed => "FAILED",
             Self::Invalid => "INVALID",
         })
@@ -160,7 +170,7 @@ impl Report {
     /// The report of lines without receipts, such as those of a dry run.
     #[must_use]
     pub const fn of(lines: Vec<Line>) -> Self {
-        Self { lines, receipts: Vec::new() }
+        Self { lines, columns: None, receipts: Vec::new() }
     }
 
     /// Counts the lines with a status.

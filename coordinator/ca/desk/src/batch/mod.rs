@@ -35,9 +35,12 @@ pub use error::BatchError;
 pub use input::{CERTIFICATE_EXTENSIONS, Input, List, read_inputs};
 pub use licences::LicenceNote;
 pub use line::{Line, Report, Status};
+pub use names::name_requests;
 pub use next_keys::await_ordered_keys;
 pub use reason::{Mention, Reason};
 pub use request::BatchRequest;
 pub use run::Batch;
 pub use selection::Holders;
 pub use single_certificate::NewCertificate;
+
+pub use crate::lists::{JapaneseNames, Reading};

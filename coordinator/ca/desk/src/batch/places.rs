@@ -16,6 +16,7 @@ use super::input::List;
 use super::line::Line;
 use super::reason::{Mention, Reason};
 use crate::facts::Sites;
+use crate::lists::Reading;
 use crate::orders::UNVERSIONED;
 
 /// The length of an institution code. Those of the first nine prefectures begin with a zero.
@@ -23,7 +24,7 @@ const CODE_DIGITS: usize = 10;
 
 pub(super) async fn plan_facilities(draft: &mut Draft<'_>, sites: &Sites, list: &List) -> Result<(), BatchError> {
     let sheet = list.sheet([&FACILITY, &FACILITY_NAME])?;
-    draft.reading = Some(sheet.reading);
+    draft.reading = Some(Reading::of_others(&sheet));
     // Nothing else shows that a facility's identifier is wrong, so a header with unknown names must not pass for one.
     let has_digit = |row: &SheetRow<2>| row.values[0].contains(|character: char| character.is_ascii_digit());
     let has_codes = !sheet.has_header && sheet.rows.iter().any(has_digit);
@@ -69,7 +70,7 @@ fn facility_changes(
 
 pub(super) async fn plan_terminals(draft: &mut Draft<'_>, sites: &Sites, list: &List) -> Result<(), BatchError> {
     let sheet = list.sheet([&TERMINAL, &TERMINAL_KEY, &TERMINAL_FACILITY, &TERMINAL_NAME])?;
-    draft.reading = Some(sheet.reading);
+    draft.reading = Some(Reading::of_others(&sheet));
     let ids: Vec<TerminalId> =
         sheet.rows.iter().filter_map(|row| parse(Text::default(), &row.values[0]).ok()).collect();
     let known = sites.terminals(&ids).await?.into_iter().map(|row| (row.terminal, row.into_inner())).collect();

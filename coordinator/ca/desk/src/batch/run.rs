@@ -15,7 +15,8 @@ use super::reason::Reason;
 use crate::delivery::{Approvers, Delivery};
 use crate::facts::{Claim, Sites};
 use crate::inbox::{Caveat, InboxState, Item, Reference};
-use crate::orders::{OrderError, Pace, Sent, SentStop, awaits_backup, awaits_card_status, stop_text};
+use crate::lists::Reading;
+use crate::orders::{OrderError, Pace, Sent, SentStop, awaits_backup, awaits_card_status, runs_by_itself, stop_text};
 use crate::receipts::ReceiptsFile;
 use crate::{Desk, OrderPlan, Progress, StopWait};
 
@@ -25,8 +26,8 @@ pub struct Batch {
     pub lines: Vec<Line>,
     /// The orders of the planned lines.
     pub plan: OrderPlan,
-    /// A description of the list's format, if the batch has a list.
-    pub reading: Option<String>,
+    /// Absent if the batch has no list.
+    pub reading: Option<Reading>,
     pub(super) repeats: Vec<Repeat>,
 }
 
@@ -50,7 +51,7 @@ impl Batch {
         progress: &dyn Progress,
     ) -> Result<Report, BatchError> {
         let sites = desk.sites()?;
-        let Self { mut lines, mut plan, repeats, .. } = self;
+        let Self { mut lines, mut plan, repeats, reading } = self;
         plan.repeated = repeats.iter().filter_map(|repeat| lines[repeat.line].orders.first().copied()).collect();
         let Delivery { direct, sent, posted, items, replaced } =
             Box::pin(desk.deliver_at(Pace::Together, plan, approvers, wait, progress)).await?;
@@ -72,7 +73,7 @@ impl Batch {
         }
         lines.iter_mut().for_each(|line| conclude(line, &results));
         conclude_repeats(sites, repeats, &mut lines).await;
-        Ok(Report { lines, receipts })
+        Ok(Report { lines, columns: reading, receipts })
     }
 }
 
@@ -82,6 +83,8 @@ fn result_in_inbox(item: &Item) -> (Status, Text) {
         InboxState::Waiting | InboxState::Submitting => Status::InInbox,
         _ if awaits_backup(&item.state) => Status::AwaitsBackup,
         _ if awaits_card_status(&item.state) => Status::InInbox,
+        _ if runs_by_itself(&item.state) => Status::AwaitsCrl,
+        InboxState::Blocked { .. } => Status::Blocked,
         _ => Status::Failed,
     };
     let status = match &item.caveat {

@@ -16,6 +16,7 @@ use super::line::{Line, Status};
 use super::reason::{Mention, Reason};
 use crate::directory::{CredentialRef, DirectoryError, find_all_filtered, look_up, look_up_to_stop};
 use crate::facts::{Fact, Sites};
+use crate::lists::Reading;
 
 /// The holders of a batch.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -46,13 +47,19 @@ pub(super) enum Source {
 }
 
 impl Holders {
+    /// Says how a list of holders alone is read, if there is a list.
+    pub fn reading(&self) -> Result<Option<Reading>, BatchError> {
+        let Self::List(list) = self else { return Ok(None) };
+        Ok(Some(Reading::of_holders(&list.holders_sheet(ONLY_HOLDER)?)))
+    }
+
     /// Looks the holders up. The first of the `columns` is the holder's. Also returns how a list was read.
     pub(super) async fn select<const N: usize>(
         &self,
         sites: &Sites,
         source: Source,
-        mut columns: [&Column; N],
-    ) -> Result<(Vec<Selected<N>>, Option<String>), BatchError> {
+        columns: [&Column; N],
+    ) -> Result<(Vec<Selected<N>>, Option<Reading>), BatchError> {
         let bare = Selected::named;
         let (mut selected, mut keys, mut reading, mut stated) = (Vec::new(), Vec::new(), None, Vec::new());
         match self {
@@ -66,15 +73,8 @@ impl Holders {
                 keys.extend(named.iter().map(CredentialRef::lookup).enumerate());
             }
             Self::List(list) => {
-                let mut sheet = list.sheet(columns)?;
-                if !sheet.has_header {
-                    columns[0] = &CREDENTIAL;
-                    sheet = Some(list.sheet(columns)?).filter(|sheet| sheet.has_header).unwrap_or(sheet);
-                }
-                if !sheet.has_header {
-                    list.check_no_header()?;
-                }
-                reading = Some(sheet.reading);
+                let sheet = list.holders_sheet(columns)?;
+                reading = Some(Reading::of_holders(&sheet));
                 for (place, row) in sheet.rows.into_iter().enumerate() {
                     let mut line = list.line(&row);
                     match listed_keys(&line.id) {
@@ -111,7 +111,7 @@ impl Holders {
     }
 
     /// As [`Self::select`], with the keys that the sites sign for. A line without them is settled.
-    pub(super) async fn select_keys(&self, sites: &Sites) -> Result<(Vec<LineWithKeys>, Option<String>), BatchError> {
+    pub(super) async fn select_keys(&self, sites: &Sites) -> Result<(Vec<LineWithKeys>, Option<Reading>), BatchError> {
         let (selected, reading, mut rows) = if let Self::Found(search, filter) = self {
             // A search gives the credentials, and the facts about their keys have the holders' rows too.
             let credentials = found_credentials(sites, search, filter).await?;

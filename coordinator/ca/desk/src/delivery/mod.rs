@@ -67,7 +67,7 @@ impl IfIncomplete {
 
 impl Desk {
     /// Drafts one plan for requests that this many officers are about to approve. If they are too few, the plan joins
-    /// equal orders that wait in the inbox. A request with an attachment must be the only one.
+    /// equal orders that wait in the inbox. Only the first request may have an attachment.
     pub async fn propose(
         &self,
         requests: Vec<Request>,
@@ -78,7 +78,9 @@ impl Desk {
         for request in requests {
             let part = Box::pin(self.plan(request, progress)).await?;
             plan.orders.extend(part.orders);
-            plan.attachment = part.attachment;
+            if matches!(plan.attachment, Attachment::None) {
+                plan.attachment = part.attachment;
+            }
         }
         Box::pin(self.check_resumptions(&plan.orders, progress)).await?;
         let may_post = officers > 0 && if_incomplete.for_orders(&plan.orders) != IfIncomplete::Fail;

@@ -21,9 +21,7 @@ use super::reads::Inbox;
 use super::suspensions::Suspensions;
 use crate::facts::Claim;
 use crate::orders::resumption::caveat_after;
-use crate::orders::{
-    Attachment, OrderError, OrderFile, OrderPlan, Pace, RequestFault, StopWait, awaits_backup, awaits_card_status,
-};
+use crate::orders::{Attachment, OrderError, OrderFile, OrderPlan, Pace, RequestFault, StopWait, runs_by_itself};
 use crate::progress::{Activity, Progress, Silent};
 
 /// The time for the cluster to make some progress with the orders: longer than an election.
@@ -64,7 +62,7 @@ impl Expected {
             (_, Arrival::Ended) => vec![Claim::Declined(order)],
             (InboxState::Dealing { .. }, _) => vec![Claim::Applied(order)],
             // Nobody looks at it again, so it must rest there with every approval that it had here.
-            (state, _) if awaits_backup(state) || awaits_card_status(state) => {
+            (state, _) if runs_by_itself(state) => {
                 let approvals = self.order.iter().flat_map(|order| &order.0.approvals);
                 vec![Claim::Posted { order, approved_by: approvals.map(|one| one.officer.clone()).collect() }]
             }

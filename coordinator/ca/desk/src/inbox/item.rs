@@ -12,7 +12,9 @@ use warifu_protocol::{
 };
 
 use super::Caveat;
-use crate::orders::{InboxFault, OrderError, OrderFile, OrderStatus, awaits_backup, awaits_card_status};
+use crate::orders::{
+    InboxFault, OrderError, OrderFile, OrderStatus, awaits_backup, awaits_card_status, runs_by_itself,
+};
 
 /// An order in the inbox.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize)]
@@ -109,7 +111,7 @@ impl Item {
             }
             item.note_other_approvers(cluster, &order);
             let is_switch = matches!(order.body.command, OrderCommand::SwitchKey { .. });
-            if awaits_backup(&item.state) && !(is_switch && item.missing.is_empty()) {
+            if (runs_by_itself(&item.state) && !item.missing.is_empty()) || (awaits_backup(&item.state) && !is_switch) {
                 item.state = InboxState::Waiting;
             }
             let is_binding = matches!(
@@ -118,7 +120,7 @@ impl Item {
                     | OrderCommand::BindWithNotice { .. }
                     | OrderCommand::BindByHandover { .. }
             );
-            if awaits_card_status(&item.state) && !(is_binding && item.missing.is_empty()) {
+            if awaits_card_status(&item.state) && !is_binding {
                 item.state = InboxState::Waiting;
             }
             if let Some(rule) = cluster.key_rules().forbidding(&order.body.command) {

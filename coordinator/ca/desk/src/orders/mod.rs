@@ -46,6 +46,6 @@ pub use plan::{Attachment, OrderPlan, Outcome, RsaKeys, SubmitError};
 pub(crate) use request::generate_keys;
 pub use request::{NewKeys, Request};
 pub(crate) use sending::{AT_ONCE, Pace, Sent};
-pub use status::{OrderStatus, awaits_backup, awaits_card_status};
+pub use status::{Awaited, OrderStatus, awaits_backup, awaits_card_status, runs_by_itself};
 pub(crate) use stop::SentStop;
 pub use stop::{StopWait, stop_report, stop_text};

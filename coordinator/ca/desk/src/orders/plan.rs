@@ -164,7 +164,9 @@ impl OrderPlan {
         use AttachmentKind as Kind;
 
         let (client, is_shared) = (sites.client(), self.orders.len() > 1);
-        match (&order.0.body.command, &self.attachment) {
+        let is_for_names = matches!(order.0.body.command, OrderCommand::RecordNames { .. });
+        // The names that go with imported keys share their plan, and have nothing to deal.
+        match (&order.0.body.command, if is_for_names { &Attachment::None } else { &self.attachment }) {
             (_, Attachment::Crls(_)) if is_shared => Err(OrderError::AttachmentShared(Kind::Crls)),
             (_, Attachment::Packets(_)) if is_shared => Err(OrderError::AttachmentShared(Kind::Packets)),
             (_, Attachment::Packets(packets)) => submit_import(client, order, packets, progress).await,

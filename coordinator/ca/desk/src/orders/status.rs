@@ -30,6 +30,9 @@ impl OrderStatus {
             state if awaits_card_status(state) => {
                 "承認がそろいました。カードの状態を確認できると、自動的にひも付けられます。".to_owned()
             }
+            state if let Some(Awaited::Crl { issuer }) = Awaited::of(state) => format!(
+                "承認がそろいました。認証局「{issuer}」の最新の CRL を待っています。CRL が登録されると、自動的に実行されます。"
+            ),
             InboxState::Waiting if needs.is_empty() => {
                 "現在のポリシーでは承認がそろっています。担当者がコマンドで送信してください。".to_owned()
             }
@@ -40,7 +43,7 @@ impl OrderStatus {
             InboxState::Dealing { dealer, .. } => format!("{dealer} による鍵の配布を待っています。"),
             InboxState::Blocked { .. } => self.obstacle.as_deref().unwrap_or(BLOCKED).to_owned(),
             InboxState::Outdated { .. } => {
-                "起案の後に対象が変更されました。却下して、起案し直してください。".to_owned()
+                "起案の後に、別の指示が対象を変更しました。この指示は実行されません。却下して、まだ必要なら起案し直してください。".to_owned()
             }
             InboxState::Done { .. } if self.caveat.is_some() => String::new(),
             InboxState::Done { .. } => "完了しています。".to_owned(),
@@ -58,7 +61,7 @@ impl fmt::Display for OrderStatus {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let text = match &self.state {
             state if awaits_backup(state) => {
-                "approved: the nodes switch once the sites have backed the next key up".to_owned()
+                "approved: the nodes switch once the sites have backed the next key up; it runs by itself".to_owned()
             }
             InboxState::Waiting => {
                 let approvals =
@@ -78,11 +81,18 @@ impl fmt::Display for OrderStatus {
                 format!("approved: officer {dealer} must deal {} key(s)", left.len() + *in_progress as usize)
             }
             InboxState::Blocked { reason } if awaits_card_status(&self.state) => {
-                format!("approved: the nodes bind the card once its status allows it ({reason})")
+                format!("approved: the nodes bind the card once its status allows it ({reason}); it runs by itself")
+            }
+            state if let Some(Awaited::Crl { issuer }) = Awaited::of(state) => {
+                format!("approved: it waits for a fresh CRL of {issuer}, and runs by itself once that is loaded")
+            }
+            InboxState::Blocked { reason } if self.obstacle.is_none() => {
+                format!("blocked: {reason}; it runs by itself if that changes, unless an officer declines it")
             }
             InboxState::Blocked { reason } => format!("blocked: {reason}"),
             InboxState::Outdated { written, current } => format!(
-                "outdated: its object has changed from version {written} to {current}; decline it and write a new order"
+                "outdated: its object has changed from version {written} to {current}, so it will never run; decline it, and write a new \
+                 order if one is still needed"
             ),
             InboxState::Done { at } if self.caveat.is_some() => format!("applied at {at}"),
             InboxState::Done { at } => format!("done at {at}"),
@@ -96,22 +106,54 @@ impl fmt::Display for OrderStatus {
     }
 }
 
-/// Returns true for a switch that the nodes apply by themselves after their next backup. The inbox has only the text of
-/// a refusal.
+/// What an approved order waits for in the ordinary course of things. The nodes then apply it by themselves.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum Awaited<'a> {
+    /// The sites' next backup, before a switch.
+    Backup,
+    /// A CA's word on a card. A coordinator asks for that once the binding is approved.
+    CardStatus,
+    Crl {
+        issuer: &'a str,
+    },
+}
+
+impl<'a> Awaited<'a> {
+    /// Recognizes the refusal by its text, which is all that the inbox has of it.
+    #[must_use]
+    pub fn of(state: &'a InboxState) -> Option<Self> {
+        let InboxState::Blocked { reason } = state else { return None };
+        if *reason == Refusal::NextKeyNotBackedUp.to_string() {
+            return Some(Self::Backup);
+        }
+        if reason.starts_with(NO_ANSWER) || *reason == Refusal::from(HandoverObstacle::CardStillValid).to_string() {
+            return Some(Self::CardStatus);
+        }
+        let gap = || "\0".to_owned();
+        [Refusal::CrlMissing { issuer: gap() }, Refusal::CrlStale { issuer: gap() }].iter().find_map(|refusal| {
+            let pattern = refusal.to_string();
+            let (start, end) = pattern.split_once('\0')?;
+            Some(Self::Crl { issuer: reason.strip_prefix(start)?.strip_suffix(end)? })
+        })
+    }
+}
+
+/// Returns true if the order waits for something [`Awaited`], and so has not failed.
+#[must_use]
+pub fn runs_by_itself(state: &InboxState) -> bool {
+    Awaited::of(state).is_some()
+}
+
 #[must_use]
 pub fn awaits_backup(state: &InboxState) -> bool {
-    matches!(state, InboxState::Blocked { reason } if *reason == Refusal::NextKeyNotBackedUp.to_string())
+    Awaited::of(state) == Some(Awaited::Backup)
 }
 
-/// Returns true for an approved binding that waits for a CA's word on a card. A coordinator asks for that once the order
-/// is complete, and the nodes then apply it by themselves.
 #[must_use]
 pub fn awaits_card_status(state: &InboxState) -> bool {
-    let InboxState::Blocked { reason } = state else { return false };
-    reason.starts_with(NO_ANSWER) || *reason == Refusal::from(HandoverObstacle::CardStillValid).to_string()
+    Awaited::of(state) == Some(Awaited::CardStatus)
 }
 
-/// The beginning of [`Refusal::OcspMissing`]. The inbox gives only a refusal's text.
+/// The beginning of [`Refusal::OcspMissing`].
 const NO_ANSWER: &str = "there is no current OCSP answer from ";
-const BLOCKED: &str =
-    "拠点は、この指示を現在は適用できません。対象の状態と失効情報（CRL、OCSP）を確認し、不要なら却下してください。";
+const BLOCKED: &str = "拠点は、この指示を現在は適用できません。原因がなくなると自動的に実行されるため、対象の状態を確認し、不要なら却下してください。";

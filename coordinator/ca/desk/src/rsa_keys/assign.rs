@@ -101,6 +101,7 @@ pub(super) fn assign(
             renewal: chosen.and_then(|chosen| chosen.renewal),
             certificate: certificate.map(blob),
             intermediates: intermediates.unwrap_or_default(),
+            names: None,
             source: path,
         });
     }

@@ -5,7 +5,7 @@ use std::fs::File;
 use std::path::{Path, PathBuf};
 
 use warifu_client::files::{self, owner_only};
-use warifu_pages::Text;
+use warifu_pages::{Explain as _, Text, text};
 use warifu_protocol::{KeyToDeal, Name, SubjectFields};
 use warifu_sheet::{ListedHolder, SHEET_LINES_MAX, read_holders_up_to, read_passphrases};
 use zeroize::Zeroizing;
@@ -19,6 +19,7 @@ use super::passphrase::{KeyPassphrase, Passphrases};
 use super::reason::KeyReason;
 use super::store::KeyStore;
 use crate::Remedy;
+use crate::lists::{JapaneseNames, Reading, listed_names};
 use crate::progress::{Activity, Progress};
 
 /// The files of an import.
@@ -48,14 +49,14 @@ impl KeyFiles {
         moduli: &[Vec<u8>],
         progress: &dyn Progress,
     ) -> Result<KeyBatch, RsaKeyError> {
-        let mut faults = Vec::new();
+        let (mut faults, mut names) = (Vec::new(), BTreeMap::new());
         let (own, list) = match &self.list {
             Some(path) => read_list(path)?,
             None => Default::default(),
         };
         let holders = match self.list.as_deref().zip(list) {
             Some((path, bytes)) => {
-                Holders::Listed(path, holders_in(path, &bytes, self.as_written, progress, &mut faults)?)
+                Holders::Listed(path, holders_in(path, &bytes, self.as_written, progress, &mut faults, &mut names)?)
             }
             None => Holders::Specified(holder, subject),
         };
@@ -81,7 +82,8 @@ impl KeyFiles {
             return Err(RsaKeyError::OneHolder { keys, has_list });
         }
         let store = KeyStore::new(&files, passphrases);
-        let keys = assign(files, &certificates, &holders, &mut faults);
+        let mut keys = assign(files, &certificates, &holders, &mut faults);
+        keys.iter_mut().for_each(|key| key.names = names.remove(key.holder.as_str()));
         if keys.is_empty() && faults.is_empty() {
             Err(RsaKeyError::NoKeys)
         } else {
@@ -138,17 +140,32 @@ fn read_list(path: &Path) -> Result<List, RsaKeyError> {
     Ok((list.by_holder, list.has_subjects.then_some(bytes)))
 }
 
-/// The lines of a list by their holders.
+/// The lines of a list by their holders. A name that cannot be read stops no import, because it can be recorded later.
 fn holders_in(
     path: &Path,
     bytes: &[u8],
     as_written: bool,
     progress: &dyn Progress,
     faults: &mut Vec<KeyFault>,
+    names: &mut BTreeMap<String, JapaneseNames>,
 ) -> Result<BTreeMap<String, Vec<ListedHolder>>, RsaKeyError> {
     let list = read_holders_up_to(bytes, as_written, SHEET_LINES_MAX)
         .map_err(|source| RsaKeyError::List { path: path.to_owned(), source })?;
-    progress.note(&Text::new("CSV を読み込みました", format!("{}: {}", path.display(), list.reading)));
+    let mut reading = Reading { format: list.reading, ignored: list.ignored, ..Reading::default() };
+    let leave_out = |Text { ja, en }| {
+        progress.warn(&text!(
+            "漢字とかなの氏名は記録しません。登録の後に記録してください。{ja}",
+            "the name in kanji and kana is not recorded, so record it after the import: {en}"
+        ));
+    };
+    let listed = listed_names(bytes, as_written, &mut reading.ignored).inspect_err(|error| leave_out(error.text()));
+    for (holder, found) in listed.unwrap_or_default() {
+        match found.map_err(|error| error.text()) {
+            Ok(found) => names.extend([(holder, found)]),
+            Err(Text { ja, en }) => leave_out(text!("{holder}：{ja}", "{holder}: {en}")),
+        }
+    }
+    progress.note(&Text::new("CSV を読み込みました", format!("{}: {reading}", path.display())));
     faults.extend(list.faults.iter().map(|fault| {
         KeyFault::line(path, fault.line, KeyReason::Row(fault.reason.clone())).with(Remedy::of_line(fault))
     }));

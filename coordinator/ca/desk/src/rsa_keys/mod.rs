@@ -39,6 +39,8 @@ pub use store::KeyStore;
 use warifu_protocol::{Blob, Name, SubjectFields, UnixMillis};
 use warifu_threshold::rsa::PublicKey;
 
+use crate::lists::JapaneseNames;
+
 /// A key to deal, and its holder.
 pub struct KeyToImport {
     /// The CA's identifier of the holder.
@@ -57,6 +59,8 @@ pub struct KeyToImport {
     pub certificate: Option<Blob>,
     /// The certificate's chain, the issuer's first; without a root.
     pub intermediates: Vec<Blob>,
+    /// Her names in kanji and kana, if the holder list has them.
+    pub names: Option<JapaneseNames>,
     /// The file that the key was in, for messages.
     pub source: PathBuf,
 }

@@ -9,9 +9,10 @@ use warifu_protocol::{ClusterRecord, CommandClass, InboxState, OfficerEntry, Off
 use warifu_report::facts::REVOCATION_MILLIS_MAX;
 
 use super::approvals;
-use super::row::{Party, Row, Target};
+use super::danger::danger_of;
+use super::row::{Party, Row, Target, Urgency};
 use super::topic::Topic;
-use crate::applications::{may_be_replayed, purpose};
+use crate::applications::{is_irreversible, may_be_replayed, purpose};
 use crate::inbox::Item;
 
 /// The time for officers to accept or refuse an application.
@@ -83,6 +84,11 @@ impl Case {
         if let Some(initial) = owed.en.get_mut(..1) {
             initial.make_ascii_uppercase();
         }
+        let urgency = match (status.stage, self.dossier.task) {
+            (Stage::Withdrawal, _) if is_ready => Urgency::Stop,
+            (Stage::Withdrawal, _) | (_, Task::New) => Urgency::Other,
+            _ => Urgency::Holder,
+        };
         Row {
             topic: Topic::Applications,
             target: Target::Application(status.id),
@@ -93,7 +99,19 @@ impl Case {
             since: Some(status.received_at),
             due: items.iter().map(|item| item.not_after).chain(self.deadline()).min(),
             is_ready,
+            urgency,
+            caution: approvals::taken_licence(&items).or_else(|| self.caution(cluster)).filter(|_| is_ready),
         }
+    }
+
+    /// One officer's word on a doubt does not spare the next officer from looking at it.
+    fn caution(&self, cluster: &ClusterRecord) -> Option<Text> {
+        let doubts = [&self.dossier.doubts, self.dossier.new_doubts()].concat();
+        if doubts.is_empty() || self.dossier.status.stage == Stage::Withdrawal {
+            return self.orders().iter().find_map(|command| danger_of(command, cluster));
+        }
+        let Text { ja, en } = Doubt::all_texts(&doubts);
+        Some(text!("確認が必要な点のある申請です。{ja}", "It has a doubt: {en}"))
     }
 
     fn deadline(&self) -> Option<UnixMillis> {
@@ -198,6 +216,14 @@ impl Case {
     }
 }
 
+/// Returns true if an application may stand for this order. It is asked only of applications that were not read.
+pub(super) fn may_be_step(command: &OrderCommand) -> bool {
+    match command {
+        OrderCommand::Annotate { note, .. } => Dossier::is_note(note),
+        other => is_irreversible(other) || matches!(other, OrderCommand::RecordNames { .. }),
+    }
+}
+
 /// Returns the row of an application's unused certificate, which outlasts the application's own.
 pub(super) fn unused_row(dossier: &Dossier) -> Option<Row> {
     let unused = dossier.findings.unused.as_ref()?;
@@ -215,6 +241,8 @@ pub(super) fn unused_row(dossier: &Dossier) -> Option<Row> {
         since: Some(unused.since),
         due: Some(unused.since.plus(REVOCATION_MILLIS_MAX)),
         is_ready: false,
+        urgency: Urgency::Other,
+        caution: None,
     })
 }
 
@@ -222,7 +250,7 @@ fn check() -> Text {
     text!("申請の確認", "Check the application")
 }
 
-fn deciders(cluster: &ClusterRecord) -> Party {
+pub(super) fn deciders(cluster: &ClusterRecord) -> Party {
     Party::among(cluster, |officer| officer.role != OfficerRole::Auditor && !cluster.only_loads_crls(officer.role))
         .unwrap_or(Party::Unknown)
 }

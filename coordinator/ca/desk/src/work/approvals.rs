@@ -3,16 +3,17 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use warifu_pages::notes::{APPLICATION_HELD, APPLICATION_REFUSED};
-use warifu_pages::{Text, glossary, text};
+use warifu_pages::{Explain as _, Text, glossary, text};
 use warifu_protocol::credential_history::Duty;
 use warifu_protocol::stop_reason::CredentialStop;
 use warifu_protocol::{ClusterRecord, CommandClass, CredentialId, InboxState, Name, OrderCommand};
 
-use super::row::{Party, Row, Target};
+use super::danger::danger_of;
+use super::row::{Party, Row, Target, Urgency};
 use super::topic::Topic;
 use crate::directory::HolderRow;
 use crate::inbox::Item;
-use crate::orders::{awaits_backup, awaits_card_status};
+use crate::orders::{Awaited, Caveat, awaits_backup, runs_by_itself};
 
 /// Returns the row of a batch, which has at least one item.
 pub(super) fn row(batch: &[&Item], holders: &BTreeMap<CredentialId, HolderRow>, cluster: &ClusterRecord) -> Row {
@@ -22,6 +23,15 @@ pub(super) fn row(batch: &[&Item], holders: &BTreeMap<CredentialId, HolderRow>, 
     let people = BTreeSet::from_iter(batch.iter().flat_map(|item| item.credentials())).len();
     let count = (people > 1).then(|| text!("加入者 {people} 名", "{people} holders"));
     let (by, is_ready) = turn(batch, cluster);
+    let commands = || batch.iter().filter_map(|item| item.command());
+    let first = batch[0].credentials().first().and_then(|credential| holders.get(credential));
+    let urgency = if commands().any(OrderCommand::is_stopping) {
+        Urgency::Stop
+    } else if first.is_some_and(|holder| holder.certificate.is_some()) {
+        Urgency::Holder
+    } else {
+        Urgency::Other
+    };
     Row {
         topic: Topic::Approvals,
         target: Target::Batch(batch[0].batch),
@@ -32,7 +42,14 @@ pub(super) fn row(batch: &[&Item], holders: &BTreeMap<CredentialId, HolderRow>, 
         since: Some(batch[0].posted_at),
         due: batch.iter().map(|item| item.not_after).min(),
         is_ready,
+        urgency,
+        caution: taken_licence(batch).or_else(|| commands().find_map(|command| danger_of(command, cluster))),
     }
+}
+
+/// Warns of a certificate whose licence another credential has or had.
+pub(super) fn taken_licence(items: &[&Item]) -> Option<Text> {
+    items.iter().any(|item| matches!(item.caveat, Some(Caveat::LicenceTaken))).then(|| Caveat::LicenceTaken.text())
 }
 
 fn person(item: &Item, holders: &BTreeMap<CredentialId, HolderRow>) -> Option<(Name, String)> {
@@ -53,7 +70,10 @@ pub(super) fn turn(items: &[&Item], cluster: &ClusterRecord) -> (Party, bool) {
         None if items.iter().any(|item| item.consents_missing > 0 || awaits_backup(&item.state)) => {
             Party::Administrators
         }
-        None if items.iter().all(|item| item.state == InboxState::Submitting || awaits_card_status(&item.state)) => {
+        None if items.iter().any(|item| matches!(Awaited::of(&item.state), Some(Awaited::Crl { .. }))) => {
+            Party::approving(cluster, &[CommandClass::UpdateCrl])
+        }
+        None if items.iter().all(|item| item.state == InboxState::Submitting || runs_by_itself(&item.state)) => {
             Party::Nobody
         }
         None => Party::Unknown,
@@ -66,7 +86,7 @@ pub(super) fn is_stuck(item: &Item) -> bool {
     match &item.state {
         InboxState::Waiting => item.missing.is_empty() && item.consents_missing == 0,
         InboxState::Submitting | InboxState::Dealing { .. } => false,
-        other => !awaits_backup(other) && !awaits_card_status(other),
+        other => !runs_by_itself(other),
     }
 }
 

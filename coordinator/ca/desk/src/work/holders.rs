@@ -6,7 +6,7 @@ use warifu_protocol::stop_reason::{CredentialStop, StopReason, StopRecord};
 use warifu_protocol::wire::CredentialState;
 use warifu_protocol::{ClusterRecord, CommandClass, UnixMillis};
 
-use super::row::{Party, Row, Step, Target};
+use super::row::{Party, Row, Step, Target, Urgency};
 use super::topic::Topic;
 use crate::crl_block::CrlBlock;
 use crate::directory::CARD_NOTICE_MILLIS;
@@ -77,6 +77,18 @@ pub(super) fn row(
         since,
         due,
         is_ready: false,
+        urgency: if leaked.is_some() || is_after_leak { Urgency::Holder } else { Urgency::Other },
+        caution: None,
+    }
+}
+
+/// Returns those who must act on a duty, as far as that is known without reading the holder.
+pub(super) const fn party_of(duty: Duty) -> Party {
+    match duty {
+        Duty::Revocation => Party::Ca,
+        Duty::NoCard | Duty::CardEnd | Duty::CardUnknown => Party::Holder,
+        Duty::Binding => Party::Nobody,
+        _ => Party::Unknown,
     }
 }
 

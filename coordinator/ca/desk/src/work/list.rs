@@ -6,11 +6,12 @@ use warifu_application::{Dossier, LicenceRow};
 use warifu_facts::applications::carries_out;
 use warifu_protocol::credential_history::{DueRow, Duty};
 use warifu_protocol::stop_reason::StopRecord;
-use warifu_protocol::{ClusterRecord, CredentialId, Name, NodeId, Sha256, UnixMillis};
+use warifu_protocol::{ClusterRecord, CommandClass, CredentialId, NodeId, Sha256, UnixMillis};
 
-use super::applications::{Case, unused_row};
-use super::row::Row;
-use super::topic::Gap;
+use super::applications::{Case, deciders, may_be_step, unused_row};
+use super::count::Unread;
+use super::row::{Party, Row, Urgency};
+use super::topic::{Gap, Topic};
 use super::{approvals, holders, stops};
 use crate::directory::HolderRow;
 use crate::facts::Fact;
@@ -22,12 +23,22 @@ pub struct WorkList {
     /// The most urgent first.
     pub rows: Vec<Row>,
     pub gaps: Vec<Gap>,
+    pub unread: Vec<Unread>,
 }
 
 /// What was read.
 #[derive(Default)]
 pub(super) struct Sources {
     pub(super) cases: Vec<Case>,
+    /// The number of undecided applications that were not read.
+    pub(super) other_undecided: u64,
+    /// The credential of each decided one.
+    pub(super) other_decided: Vec<CredentialId>,
+    /// The holders whom the sites have counted, and not sent.
+    pub(super) other_holders: Vec<Unread>,
+    pub(super) other_withdrawn: u64,
+    /// The row that asks for an officer.
+    pub(super) shortage: Option<Row>,
     /// The applications with an unused certificate, open or not.
     pub(super) unused: Vec<Dossier>,
     /// The open orders and the latest that have ended, the oldest first.
@@ -44,34 +55,40 @@ pub(super) struct Sources {
 }
 
 impl WorkList {
-    /// Counts the rows on which this officer can act.
-    #[must_use]
-    pub fn count_for(&self, officer: &Name) -> usize {
-        self.rows.iter().filter(|row| row.is_for(officer)).count()
-    }
-
     /// One piece of work gets one row: an application stands for its orders, and both stand for the duties that they meet.
     pub(super) fn derive(sources: Sources, cluster: &ClusterRecord, now: UnixMillis) -> Self {
-        let mut rows = Rows::default();
+        let mut rows = Rows { unread: sources.other_decided.iter().copied().collect(), ..Rows::default() };
         rows.add_applications(&sources, cluster);
         rows.all.extend(sources.unused.iter().filter_map(unused_row));
         rows.add_approvals(&sources, cluster);
         rows.add_duties(&sources, cluster, now);
+        rows.all.extend(sources.shortage);
         // A row that needs only a signature, or has no deadline, is for today.
-        rows.all.sort_by_key(|row| (row.due.filter(|due| *due < now || !row.is_ready).unwrap_or(now), row.since));
-        // Somebody may be signing who must not, so these come before any deadline.
+        rows.all.sort_by_key(|row| {
+            (row.urgency, row.due.filter(|due| *due < now || !row.is_ready).unwrap_or(now), row.since)
+        });
+        // Nobody has ordered these stops yet, or a site lacks them, so they come before the others.
         let licences = sources.withdrawn.iter().map(|found| stops::licence_row(found, cluster));
         rows.all.splice(
             ..0,
             licences.chain(sources.missed_stops.iter().map(|(node, count)| stops::site_row(*node, *count))),
         );
-        Self { rows: rows.all, gaps: sources.gaps }
+        let others = [
+            (Topic::Licences, sources.other_withdrawn, Party::approving(cluster, &[CommandClass::Suspend])),
+            (Topic::Applications, sources.other_undecided, deciders(cluster)),
+            (Topic::Applications, sources.other_decided.len() as u64, Party::Unknown),
+        ];
+        let others = others.map(|(topic, count, by)| Unread { topic, count, by });
+        let unread = others.into_iter().chain(sources.other_holders).filter(|one| one.count > 0).collect();
+        Self { rows: rows.all, gaps: sources.gaps, unread }
     }
 }
 
 #[derive(Default)]
 struct Rows {
     all: Vec<Row>,
+    /// The credentials of decided applications whose rows are on other pages.
+    unread: BTreeSet<CredentialId>,
     /// The orders that an application's row stands for, with its credential.
     owned: BTreeSet<(Sha256, CredentialId)>,
     /// The place of the row that stands for a duty.
@@ -101,7 +118,11 @@ impl Rows {
         let mut batches = BTreeMap::<Sha256, Vec<&Item>>::new();
         for item in sources.items.iter().filter(|item| item.state.is_open()) {
             let named = item.credentials();
-            let is_owned = !named.is_empty() && named.iter().all(|one| self.owned.contains(&(item.digest, *one)));
+            let has_other_row = |credential: &CredentialId| {
+                self.owned.contains(&(item.digest, *credential))
+                    || (self.unread.contains(credential) && item.command().is_some_and(may_be_step))
+            };
+            let is_owned = !named.is_empty() && named.iter().all(has_other_row);
             if !is_owned || approvals::is_stuck(item) {
                 batches.entry(item.batch).or_default().push(item);
             }
@@ -128,10 +149,17 @@ impl Rows {
             if let Some(place) = self.meeting.get(&(found.history.keys.holder.credential, *duty)) {
                 let other = &mut self.all[*place];
                 other.due = other.due.into_iter().chain(row.due).min();
-            } else if targets.insert(row.target) {
+            } else if !self.is_met_elsewhere(*duty, found, &row) && targets.insert(row.target) {
                 self.all.push(row);
             }
         }
+    }
+
+    /// Returns true if an application that was not read stands for the duty. None stands for what follows a stop or a leak.
+    fn is_met_elsewhere(&self, duty: Duty, found: &DueRow, row: &Row) -> bool {
+        self.unread.contains(&found.history.keys.holder.credential)
+            && row.urgency == Urgency::Other
+            && !matches!(duty, Duty::Revocation | Duty::Suspension | Duty::Destruction)
     }
 
     fn next_row_meets(&mut self, credential: CredentialId, duties: &[Duty]) {

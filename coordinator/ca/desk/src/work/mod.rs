@@ -9,8 +9,11 @@
 
 mod applications;
 mod approvals;
+mod count;
+mod danger;
 mod holders;
 mod list;
+mod officers;
 mod reader;
 mod row;
 mod stops;
@@ -18,7 +21,9 @@ mod stops;
 mod tests;
 mod topic;
 
+pub use count::{Count, Unread};
+pub use danger::danger_of;
 pub use list::WorkList;
 pub use reader::Extent;
-pub use row::{Party, Row, Step, Target};
-pub use topic::{Gap, Topic};
+pub use row::{Party, Row, Step, Target, Urgency};
+pub use topic::{Gap, Place, Topic};

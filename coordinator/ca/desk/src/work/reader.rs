@@ -1,31 +1,33 @@
 //! The reads behind the list. One that fails or is cut short leaves a gap, and holds up no other.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use futures::FutureExt as _;
 use futures::future::BoxFuture;
 use warifu_api::retry::patiently;
-use warifu_application::{Dossier, DossierPage, RegistrarClient, RegistrarError, Stage, WithdrawnLicences};
+use warifu_application::{Dossier, DossierPage, Queue, RegistrarClient, RegistrarError, Stage, WithdrawnLicences};
 use warifu_client::clock::now;
 use warifu_facts::applications::{Rules, need, observe};
 use warifu_pages::{Explain, Text, text};
-use warifu_protocol::credential_history::{DuePage, DuePlace, DueQuery, DueRow, Duty, HISTORIES_MAX};
+use warifu_protocol::credential_history::{DuePage, DueQuery, DueRow, Duty, HISTORIES_MAX};
 use warifu_protocol::stop_reason::StopRecord;
 use warifu_protocol::{CommandClass, CredentialId, NodeId};
 use warifu_threshold::Suite;
 
 use super::applications::Case;
+use super::count::Unread;
 use super::list::{Sources, WorkList};
-use super::topic::{Gap, Topic};
+use super::topic::{Gap, Place, Topic};
+use super::{holders, officers};
 use crate::applications::ApplicationError;
 use crate::directory::{CARD_NOTICE_MILLIS, HolderRow, Lookup, look_up};
 use crate::facts::Fact;
 use crate::inbox::{Inbox, Item};
 use crate::orders::{Desk, OrderError};
 
-/// A bounded list asks for no further page of a stage once it has this many applications.
-const APPLICATIONS_MAX: usize = 100;
+/// A bounded list asks for no further page of unused certificates once it has this many.
+const UNUSED_MAX: usize = 100;
 /// The inbox's latest changes in which a declined order is looked for. An approval batch finds an older one too.
 const RECENT_CHANGES: u64 = 512;
 /// The time for one source of a bounded list.
@@ -36,10 +38,11 @@ const WHOLE_DEADLINE: Duration = Duration::from_secs(1_800);
 /// The part of the list that is read.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Extent {
-    /// The first rows of each topic. The cost does not grow with the number of holders.
+    /// The most urgent rows of each topic, and the number of the others. Its cost grows with the open orders, any of which may
+    /// be a stop, but not with the number of holders or applications.
     First,
     /// More rows of one topic, from its start or after a place.
-    Only(Topic, Option<DuePlace>),
+    Only(Topic, Option<Place>),
     Whole,
     /// The applications and approvals, of which an approval batch is made. If a stop waits, they are bounded like
     /// [`Self::First`].
@@ -59,10 +62,6 @@ impl Extent {
 
     const fn is_bounded(self) -> bool {
         !matches!(self, Self::Whole | Self::Signatures { has_stop: false })
-    }
-
-    const fn applications(self) -> usize {
-        if self.is_bounded() { APPLICATIONS_MAX } else { usize::MAX }
     }
 
     fn duties(self) -> Vec<Duty> {
@@ -115,6 +114,7 @@ impl WorkList {
                     first_holders(&inbox, &items).boxed(),
                 );
                 sources.gaps.extend(steps.err().map(Gap::Steps));
+                sources.shortage = officers::row(&inbox.desk().cluster, &items);
                 (sources.items, sources.names) = (items, names);
                 inbox.desk().cluster.clone()
             }
@@ -125,6 +125,8 @@ impl WorkList {
         };
         let mut list = Self::derive(sources, &cluster, now());
         list.rows.retain(|row| extent.has(row.topic));
+        list.unread.retain(|unread| extent.has(unread.topic));
+        list.gaps.retain(|gap| !matches!(gap, Gap::More { topic, .. } if !extent.has(*topic)));
         list
     }
 }
@@ -140,8 +142,10 @@ impl Sources {
                 self.gaps.extend((page.total > 0).then_some(Gap::UnknownCards(page.total)));
                 continue;
             }
-            if page.next.is_some() {
-                self.gaps.push(Gap::More { topic: Topic::Holders(*duty), total: Some(page.total), next: page.next });
+            let (topic, count) = (Topic::Holders(*duty), page.total.saturating_sub(page.rows.len() as u64));
+            if page.next.is_some() || count > 0 {
+                self.gaps.push(Gap::More { topic, total: Some(page.total), next: page.next.map(Place::Duty) });
+                self.other_holders.push(Unread { topic, count, by: holders::party_of(*duty) });
             }
             self.duties.extend(page.rows.into_iter().map(|row| (*duty, row)));
         }
@@ -155,7 +159,8 @@ impl Sources {
         let unfinished = |en| Text::new("登録局は、現在の資格名簿との照合を終えていません。", en);
         self.gaps.extend(problem.map(unfinished).map(Gap::Licences));
         self.gaps.extend((unchecked > 0).then_some(Gap::UnknownLicences(unchecked)));
-        if total > rows.len() as u64 {
+        self.other_withdrawn = total.saturating_sub(rows.len() as u64);
+        if self.other_withdrawn > 0 {
             self.gaps.push(Gap::More { topic: Topic::Licences, total: Some(total), next: None });
         }
         self.withdrawn = rows;
@@ -175,22 +180,21 @@ impl Sources {
         }
     }
 
-    pub(super) fn take_applications(&mut self, stages: Result<Option<Vec<DossierPage>>, Text>) {
-        let stages = match stages {
-            Ok(Some(stages)) => stages,
+    pub(super) fn take_applications(&mut self, queue: Result<Option<Queue>, Text>) {
+        let Queue { page, other_undecided, other_decided } = match queue {
+            Ok(Some(queue)) => queue,
             Ok(None) => return self.gaps.push(Gap::NoRegistrar),
             Err(cause) => return self.gaps.push(Gap::Registrar(cause)),
         };
-        if stages.iter().any(|stage| stage.next.is_some()) {
-            self.gaps.push(Gap::More { topic: Topic::Applications, total: None, next: None });
+        let others = other_undecided.saturating_add(other_decided.len() as u64);
+        if others > 0 || page.next.is_some() {
+            let total = Some(others.saturating_add(page.applications.len() as u64));
+            self.gaps.push(Gap::More { topic: Topic::Applications, total, next: page.next.map(Place::Queue) });
         }
-        // An application may advance between two reads, and is then in both.
-        let mut seen = BTreeSet::new();
-        for stage in stages.into_iter().rev() {
-            self.gaps.extend(stage.warnings().map(Gap::Registrar));
-            let dossiers = stage.applications.into_iter().filter(|dossier| seen.insert(dossier.id()));
-            self.cases.extend(dossiers.map(|dossier| Case { dossier, need: None, key_class: CommandClass::Import }));
-        }
+        self.gaps.extend(page.warnings().map(Gap::Registrar));
+        (self.other_undecided, self.other_decided) = (other_undecided, other_decided);
+        let case = |dossier| Case { dossier, need: None, key_class: CommandClass::Import };
+        self.cases = page.applications.into_iter().map(case).collect();
     }
 }
 
@@ -201,24 +205,16 @@ async fn recent_orders(desk: &Desk) -> Result<(Inbox, Vec<Item>), OrderError> {
     Ok((inbox, items))
 }
 
-/// If there are too many, each stage is read apart, so that a long queue for keys hides no other stage.
 async fn open_applications(
     registrar: Option<&RegistrarClient>,
     extent: Extent,
-) -> Result<Option<Vec<DossierPage>>, RegistrarError> {
-    use Stage::{Certificate, Installation, Key, Notice, Review, Withdrawal};
-
+) -> Result<Option<Queue>, RegistrarError> {
     let Some(registrar) = registrar else { return Ok(None) };
-    let enough = extent.applications();
-    let all = registrar.search_all(&Stage::OPEN, "", 0, enough).await?;
-    if all.next.is_none() {
-        return Ok(Some(vec![all]));
-    }
-    let mut pages = Vec::new();
-    for stages in [vec![Review], vec![Key], vec![Certificate], vec![Installation, Withdrawal], vec![Notice]] {
-        pages.push(registrar.search_all(&stages, "", 0, enough).await?);
-    }
-    Ok(Some(pages))
+    Ok(Some(match extent {
+        Extent::Only(_, Some(Place::Queue(after))) => registrar.queue(after).await?,
+        _ if extent.is_bounded() => registrar.queue(0).await?,
+        _ => Queue { page: registrar.all(&Stage::OPEN).await?, ..Queue::default() },
+    }))
 }
 
 async fn unused_certificates(
@@ -228,7 +224,7 @@ async fn unused_certificates(
     // Their rows are the CA's, so no approval batch waits for them.
     let is_shown = extent.has(Topic::Applications) && !matches!(extent, Extent::Signatures { .. });
     let Some(registrar) = registrar.filter(|_| is_shown) else { return Ok(DossierPage::default()) };
-    registrar.with_unused_certificates(extent.applications()).await
+    registrar.with_unused_certificates(if extent.is_bounded() { UNUSED_MAX } else { usize::MAX }).await
 }
 
 async fn withdrawn_licences(
@@ -287,7 +283,7 @@ async fn due_pages(desk: &Desk, extent: Extent) -> Result<Vec<DuePage>, OrderErr
             });
         }
     } else if let Some(limit) = HISTORIES_MAX.checked_div(duties.len() as u16) {
-        let after = if let Extent::Only(_, after) = extent { after } else { None };
+        let after = if let Extent::Only(_, Some(Place::Duty(after))) = extent { Some(after) } else { None };
         let queries = Vec::from_iter(duties.into_iter().map(|duty| DueQuery { duty, now, horizon, after, limit }));
         let signed = sites.due(&queries).await?;
         pages.extend(signed.into_iter().map(Fact::into_inner));
@@ -310,9 +306,11 @@ async fn find_needs(
     let rules = Rules::new(cluster, suite).with_next_keys(terms.next_keys);
     for (case, observed) in decided.into_iter().zip(&observed) {
         case.need = Some(need(&case.dossier, observed, &rules, now()));
-        if suite == Suite::Ed25519 {
-            case.key_class = CommandClass::Enrol;
-        }
+        case.key_class = match suite {
+            Suite::Ed25519 => CommandClass::Enrol,
+            Suite::Rsa(_) if terms.at_sites => CommandClass::FirstKey,
+            Suite::Rsa(_) => CommandClass::Import,
+        };
     }
     Ok(())
 }

@@ -21,6 +21,21 @@ pub struct Row {
     pub due: Option<UnixMillis>,
     /// True if it needs only signatures, so that an approval batch can do it.
     pub is_ready: bool,
+    pub urgency: Urgency,
+    /// The reason why an officer must choose it herself, although it may need only signatures.
+    pub caution: Option<Text>,
+}
+
+/// The groups of the list, in their order. Deadlines decide within a group.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
+pub enum Urgency {
+    /// Somebody may be signing who must not.
+    Stop,
+    /// One lost key would freeze the roster for good.
+    Roster,
+    /// A holder who signs already waits for it.
+    Holder,
+    Other,
 }
 
 /// The thing on which a row is done.
@@ -30,6 +45,7 @@ pub enum Target {
     Batch(Sha256),
     Holder(CredentialId, Step),
     Site(NodeId),
+    Roster,
 }
 
 /// The part of a holder's affairs that a row is about.
@@ -70,6 +86,12 @@ impl Row {
         self.by.officers().iter().any(|one| one.id == *officer)
     }
 
+    /// Returns true if an approval batch may take it without her choosing it.
+    #[must_use]
+    pub fn is_routine_for(&self, officer: &Name) -> bool {
+        self.is_ready && self.caution.is_none() && self.is_for(officer)
+    }
+
     #[must_use]
     pub fn is_overdue(&self, now: UnixMillis) -> bool {
         self.due.is_some_and(|due| due < now)
@@ -84,7 +106,7 @@ impl Party {
     }
 
     /// Returns the officers who approve one of these classes of orders.
-    pub(super) fn approving(cluster: &ClusterRecord, classes: &[CommandClass]) -> Self {
+    pub(crate) fn approving(cluster: &ClusterRecord, classes: &[CommandClass]) -> Self {
         Self::among(cluster, |officer| classes.iter().any(|class| cluster.role_approves(officer.role, *class)))
             .unwrap_or(Self::Unknown)
     }

@@ -4,7 +4,7 @@ use warifu_application::{LicenceFinding, LicenceRow};
 use warifu_pages::text;
 use warifu_protocol::{ClusterRecord, CommandClass, NodeId};
 
-use super::row::{Party, Row, Step, Target};
+use super::row::{Party, Row, Step, Target, Urgency};
 use super::topic::Topic;
 
 pub(super) fn licence_row(LicenceRow { holder, finding, .. }: &LicenceRow, cluster: &ClusterRecord) -> Row {
@@ -35,6 +35,8 @@ pub(super) fn licence_row(LicenceRow { holder, finding, .. }: &LicenceRow, clust
         since: None,
         due: None,
         is_ready: false,
+        urgency: Urgency::Stop,
+        caution: None,
     }
 }
 
@@ -52,5 +54,7 @@ pub(super) fn site_row(node: NodeId, stops: u64) -> Row {
         since: None,
         due: None,
         is_ready: false,
+        urgency: Urgency::Stop,
+        caution: None,
     }
 }

@@ -1,19 +1,19 @@
 //! The rows of applications and their orders.
 
 use serde_json::json;
-use warifu_application::{Dossier, DossierPage, Doubt, Stage, UnusedCertificate};
+use warifu_application::{Dossier, DossierPage, Doubt, Queue, Stage, Task, UnusedCertificate};
 use warifu_facts::applications::{Need, Obstacle};
 use warifu_pages::Text;
 use warifu_protocol::credential_history::{DuePage, DuePlace, Duty};
 use warifu_protocol::{
-    ApprovalRule, AuthenticatorKind, Binding, ClusterRecord, CommandClass, CredentialId, Enrolment, InboxState,
-    OfficerRole, OrderCommand, Sha256, SubjectFields,
+    AnchorKind, ApprovalRule, AuthenticatorKind, Binding, ClusterRecord, CommandClass, CredentialId, Enrolment,
+    InboxState, OfficerRole, OrderCommand, Sha256, SubjectFields,
 };
-use warifu_testkit::{DAY, NOW, Officers, name, order_body, unapproved};
+use warifu_testkit::{Ca, DAY, NOW, Officers, name, order_body, unapproved};
 
 use super::applications::Case;
 use super::list::Sources;
-use super::{Gap, Topic, WorkList};
+use super::{Count, Gap, Topic, Urgency, WorkList};
 use crate::inbox::Item;
 
 const ID: CredentialId = CredentialId::new([1; 16]);
@@ -49,7 +49,10 @@ fn keys(holders: u8) -> Item {
         holder: name(&format!("dr-{number}")),
         subject: SubjectFields::new("JP", None, "Hanako", number.to_string()).expect("a subject"),
     };
-    let command = OrderCommand::GenerateRsaKeys { enrolments: (1..=holders).map(enrolment).collect(), bits: 2048 };
+    posted(OrderCommand::GenerateRsaKeys { enrolments: (1..=holders).map(enrolment).collect(), bits: 2048 })
+}
+
+fn posted(command: OrderCommand) -> Item {
     let body = order_body(cluster().cluster, 1, NOW.plus(DAY), command);
     Item {
         digest: body.digest(),
@@ -113,8 +116,7 @@ fn a_read_that_fails_or_is_cut_short_leaves_a_gap() {
     let mut sources = Sources::default();
     let page = |stage| DossierPage { applications: vec![dossier(stage)], ..DossierPage::default() };
     let cut = DossierPage { next: Some(1), damaged: vec!["1".to_owned()], ..page(Stage::Review) };
-    sources.take_applications(Ok(Some(vec![cut, page(Stage::Key)])));
-    assert_eq!(Vec::from_iter(sources.cases.iter().map(|case| case.dossier.status.stage)), [Stage::Key]);
+    sources.take_applications(Ok(Some(Queue { page: cut, ..Queue::default() })));
     sources.take_applications(Err(Text::default()));
     let next = Some(DuePlace { at: NOW, credential: ID });
     sources.take_duties(&[Duty::NoCard, Duty::CardUnknown], Ok(vec![DuePage { rows: Vec::new(), total: 99, next }; 2]));
@@ -138,10 +140,10 @@ fn decision_or_unused_certificate_is_due_in_a_week() {
     done.findings.unused = Some(UnusedCertificate { certificate, intermediates: Vec::new(), since: NOW.plus(DAY) });
     let page = |one| DossierPage { applications: vec![one], ..DossierPage::default() };
     let mut sources = Sources::default();
-    sources.take_applications(Ok(Some(vec![page(dossier(Stage::Review))])));
+    sources.take_applications(Ok(Some(Queue { page: page(dossier(Stage::Review)), ..Queue::default() })));
     sources.take_unused(Ok(DossierPage { next: Some(1), ..page(done) }));
     sources.take_unused(Err(Text::default()));
-    let WorkList { rows, gaps } = WorkList::derive(sources, &cluster(), NOW);
+    let WorkList { rows, gaps, .. } = WorkList::derive(sources, &cluster(), NOW);
     assert_eq!(Vec::from_iter(rows.iter().map(|row| row.due)), [7, 8].map(|days| Some(NOW.plus(days * DAY))));
     assert_eq!(
         rows[1].details[0].en,
@@ -150,4 +152,85 @@ fn decision_or_unused_certificate_is_due_in_a_week() {
         )
     );
     assert!(matches!(gaps[..], [Gap::More { .. }, Gap::Registrar(_)]));
+}
+
+fn case(dossier: Dossier, need: Option<Need>) -> Case {
+    Case { dossier, need, key_class: CommandClass::Import }
+}
+
+#[test]
+fn stops_come_first_and_then_holders_however_long_newcomers_have_waited() {
+    let mut overdue = dossier(Stage::Review);
+    overdue.status.received_at = NOW.minus(30 * DAY);
+    let sources = Sources {
+        cases: vec![case(overdue, None), case(Dossier { task: Task::FurtherCard, ..dossier(Stage::Review) }, None)],
+        items: vec![posted(OrderCommand::Revoke { credential: [2; 16].into() })],
+        shortage: super::officers::row(&cluster(), &[]),
+        ..Sources::default()
+    };
+    let rows = WorkList::derive(sources, &cluster(), NOW).rows;
+    let expected = [Urgency::Stop, Urgency::Roster, Urgency::Holder, Urgency::Other];
+    assert_eq!(Vec::from_iter(rows.iter().map(|row| row.urgency)), expected);
+    assert_eq!(rows[1].owed.en, "Add another security officer");
+}
+
+#[test]
+fn no_officer_is_asked_for_once_a_third_is_listed_or_ordered() {
+    let (two, mut three) = (cluster(), cluster());
+    let third = two.officers.iter().find(|one| one.role == OfficerRole::SecurityOfficer).expect("an officer").clone();
+    three.officers.push(third);
+    let order = |cluster: &ClusterRecord| {
+        posted(OrderCommand::UpdateRoster {
+            nodes: Vec::new(),
+            coordinators: Vec::new(),
+            officers: cluster.officers.clone(),
+        })
+    };
+    let asks = |cluster, items: &[Item]| super::officers::row(cluster, items).is_some();
+    assert_eq!([asks(&two, &[order(&two)]), asks(&two, &[order(&three)]), asks(&three, &[])], [true, false, false]);
+}
+
+#[test]
+fn unread_applications_are_counted_once() {
+    let list = |duties: Vec<DuePage>| {
+        let page = DossierPage { applications: vec![dossier(Stage::Review)], next: Some(1), ..DossierPage::default() };
+        let other = CredentialId::new([2; 16]);
+        let mut sources =
+            Sources { items: vec![keys(2), posted(OrderCommand::Revoke { credential: other })], ..Sources::default() };
+        sources.take_applications(Ok(Some(Queue { page, other_undecided: 9_997, other_decided: vec![ID, other] })));
+        sources.take_duties(&[Duty::Revocation], Ok(duties));
+        WorkList::derive(sources, &cluster(), NOW)
+    };
+    let exact = list(Vec::new());
+    assert_eq!([exact.total(), exact.count_of(Topic::Applications)], [10_001, 10_000].map(Count::Exactly));
+    assert_eq!(exact.count_for(&name("operator-1")), Count::AtLeast(9_998));
+    let cut = |total| list(vec![DuePage { rows: Vec::new(), total, next: None }]);
+    assert_eq!([cut(5).total(), cut(10_000).total()], [Count::AtMost(10_006), Count::AtLeast(10_001)]);
+    assert_eq!(cut(5).count_of(Topic::Holders(Duty::Revocation)), Count::Exactly(5));
+}
+
+#[test]
+fn a_doubt_a_new_ca_or_a_destruction_is_never_routine() {
+    let is_routine = |cluster: &ClusterRecord, cases, items| {
+        let row = WorkList::derive(Sources { cases, items, ..Sources::default() }, cluster, NOW).rows.remove(0);
+        assert!(row.is_ready && row.is_for(&name("security-2")), "{row:?}");
+        row.is_routine_for(&name("security-2"))
+    };
+    for (doubts, expected) in [(Vec::new(), true), (vec![Doubt::NameDiffers], false)] {
+        let cases = vec![case(Dossier { doubts, ..dossier(Stage::Key) }, Some(Need::Key))];
+        assert_eq!(is_routine(&cluster(), cases, vec![keys(1)]), expected);
+    }
+    let anchors = vec![Ca::named(AnchorKind::HpkiSigning, "Successor").anchor()];
+    for (command, destroys_after, expected) in [
+        (OrderCommand::Revoke { credential: ID }, None, true),
+        (OrderCommand::Revoke { credential: ID }, Some(DAY), false),
+        (OrderCommand::Destroy { credential: ID }, None, false),
+        (OrderCommand::CancelNextKey { credential: ID, key: ID }, None, false),
+        (OrderCommand::UpdateAnchors { anchors }, None, false),
+        (OrderCommand::UpdatePolicy { policy: cluster().policy }, None, false),
+    ] {
+        let mut cluster = cluster();
+        cluster.policy.destroy_after_revocation_millis = destroys_after;
+        assert_eq!(is_routine(&cluster, Vec::new(), vec![posted(command.clone())]), expected, "{command:?}");
+    }
 }

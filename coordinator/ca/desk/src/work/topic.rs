@@ -10,6 +10,8 @@ pub enum Topic {
     Licences,
     /// Sites that may lack a stop.
     Stops,
+    /// The role that changes the roster has no officer to spare.
+    Officers,
     Applications,
     Approvals,
     Holders(Duty),
@@ -19,6 +21,7 @@ pub enum Topic {
 const TOPICS: &[(Topic, &str, &str, &str)] = &[
     (Topic::Licences, "licence", "資格を失った加入者", "Withdrawn licences"),
     (Topic::Stops, "stop", "停止が届いていない拠点", "Sites that lack a stop"),
+    (Topic::Officers, "officer", "不足している担当者", "Officers to add"),
     (Topic::Applications, "application", "申請", "Applications"),
     (Topic::Approvals, "approval", "承認", "Approvals"),
     (Topic::Holders(Duty::Revocation), "revocation", "失効が必要な証明書", "Certificates to revoke"),
@@ -49,6 +52,14 @@ impl Topic {
     }
 }
 
+/// The place after which a topic is read on.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum Place {
+    Duty(DuePlace),
+    /// The registrar's `next`.
+    Queue(i64),
+}
+
 /// The reason why a list may lack rows. A text is the cause of a failed read.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum Gap {
@@ -66,11 +77,11 @@ pub enum Gap {
     Stops(Text),
     /// This many holders have a card whose end is unknown.
     UnknownCards(u64),
-    /// Only the first rows were read. The registrar gives neither a total nor a place.
+    /// Only some rows were read.
     More {
         topic: Topic,
         total: Option<u64>,
-        next: Option<DuePlace>,
+        next: Option<Place>,
     },
 }
 
@@ -127,7 +138,15 @@ impl Gap {
             }
             Self::More { topic, total, .. } => {
                 let Text { ja, en } = topic.title();
-                match total.map(counted) {
+                match total
+                    .map(|total| if matches!(topic, Topic::Holders(_)) { counted(total) } else { total.to_string() })
+                {
+                    Some(total) if *topic == Topic::Applications => {
+                        text!(
+                            "{ja}：全 {total} 件のうち、一部だけを表示しています。",
+                            "{en}: only some of {total} are listed."
+                        )
+                    }
                     Some(total) => text!(
                         "{ja}：該当する {total} 名のうち、一部だけを表示しています。",
                         "{en}: only some of {total} holders are listed."

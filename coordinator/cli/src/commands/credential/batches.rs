@@ -7,8 +7,8 @@ use warifu_client::error::chain;
 use warifu_client::files::{self, MODE_PERSONAL};
 use warifu_desk::Request;
 use warifu_desk::batch::{
-    BatchError, BatchRequest, CERTIFICATE_EXTENSIONS, CsrKey, Holders, Input, NewCertificate, fetch_csrs, plan_csrs,
-    read_inputs,
+    BatchError, BatchRequest, CERTIFICATE_EXTENSIONS, CsrKey, Holders, Input, NewCertificate, Report, fetch_csrs,
+    plan_csrs, read_inputs,
 };
 use warifu_desk::credential::CredentialError;
 use warifu_desk::directory::CredentialRef;
@@ -173,15 +173,17 @@ pub(super) async fn write_csrs(
         None | Some(Err(BatchError::Empty { .. })) => Vec::new(),
         Some(existing) => existing?,
     };
+    let columns = holders.reading()?;
+    BatchArgs::print_reading(columns.as_ref(), console);
     let lines = plan_csrs(sites, holders, key, &existing).await?;
     if batch.ends_with_plan(&lines) {
-        return batch.conclude_plan(lines, console);
+        return batch.conclude_plan(lines, columns, console);
     }
     files::make_directory(directory)?;
     let save = |csr: Input| {
         files::write_new(&directory.join(csr.name), &csr.bytes, MODE_PERSONAL).map_err(|error| chain(&error))
     };
-    batch.conclude(&fetch_csrs(sites, lines, key, &save, &console).await?, console)
+    batch.conclude(&Report { columns, ..fetch_csrs(sites, lines, key, &save, &console).await? }, console)
 }
 
 /// Reads CA certificates. A file may contain several.

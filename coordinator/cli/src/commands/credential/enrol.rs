@@ -74,6 +74,7 @@ pub(crate) struct EnrolArgs {
 struct Preview<'a> {
     holders: Vec<PreviewLine<'a>>,
     left_out: Vec<String>,
+    ignored_columns: &'a [String],
     orders: usize,
 }
 
@@ -260,12 +261,16 @@ fn preview(plan: &EnrolmentPlan, left_out: Vec<String>, per_order: usize, consol
         holder: &one.holder,
         subject: &one.subject,
     });
-    console.data(&Preview { holders: holders.collect(), left_out, orders }, || {
-        let row = |(line, one): (&Line, &Enrolment)| [line.place(), one.holder.to_string(), one.subject.to_string()];
-        let shown = (count > 0).then(|| table(["line", "holder", "subject"], plan.new_holders().map(row)) + "\n");
-        format!(
-            "{}{count} holders would be enrolled by {orders} order(s), {skipped} skipped; nothing was written",
-            shown.unwrap_or_default()
-        )
-    });
+    console.data(
+        &Preview { holders: holders.collect(), left_out, ignored_columns: &plan.reading.ignored, orders },
+        || {
+            let row =
+                |(line, one): (&Line, &Enrolment)| [line.place(), one.holder.to_string(), one.subject.to_string()];
+            let shown = (count > 0).then(|| table(["line", "holder", "subject"], plan.new_holders().map(row)) + "\n");
+            format!(
+                "{}{count} holders would be enrolled by {orders} order(s), {skipped} skipped; nothing was written",
+                shown.unwrap_or_default()
+            )
+        },
+    );
 }

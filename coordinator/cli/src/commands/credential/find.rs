@@ -3,6 +3,7 @@
 use clap::builder::{PossibleValuesParser, TypedValueParser as _};
 use serde::Serialize;
 use warifu_desk::directory::{HolderRow, Search, drop_ended_cards, find_all_filtered};
+use warifu_desk::person::left_out_by;
 use warifu_protocol::key_directory::{KeyFilter, NextKeyStage, OriginKind};
 use warifu_protocol::wire::CredentialState;
 use warifu_protocol::{CertificateHash, UnixMillis};
@@ -75,6 +76,9 @@ enum Stage {
 struct Found<'a> {
     holders: Vec<FoundHolder<'a>>,
     total: u64,
+    /// What the search leaves out without being asked to.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    left_out: Option<String>,
 }
 
 #[derive(Serialize)]
@@ -126,7 +130,9 @@ pub(super) async fn find(args: FindArgs, console: Console) -> Result<(), Command
         ),
         None => format!("{} found", page.holders.len()),
     };
-    rows.print_with(&page.holders, &Found { holders: holders.collect(), total: page.total }, &footer, console)
+    let left_out = left_out_by(&search, &filter).map(|text| text.en);
+    left_out.iter().for_each(|text| console.hint(format!("{text} (--state revoked,destroyed)")));
+    rows.print_with(&page.holders, &Found { holders: holders.collect(), total: page.total, left_out }, &footer, console)
 }
 
 fn state(name: String) -> Result<CredentialState, serde_json::Error> {

@@ -2,6 +2,7 @@
 
 use serde::Serialize;
 use warifu_desk::Request;
+use warifu_desk::batch::name_requests;
 use warifu_desk::credential::{ClusterCheck, CredentialError, Examination, ImportedFile, examine};
 use warifu_desk::orders::RsaKeys;
 use warifu_desk::rsa_keys::{KeyFault, KeyToImport, RsaKeyError};
@@ -105,7 +106,15 @@ pub(super) async fn import_rsa(
         for Enrolment { holder, credential, .. } in to_deal.iter().map(|key| &key.enrolment) {
             console.print(format!("holder {holder} gets credential {credential} with the imported key"));
         }
-        order.run(&desk, Request::ImportRsa { keys: to_deal, source: RsaKeys::Files(store) }, console).await
+        let names =
+            new.iter().zip(&to_deal).filter_map(|(key, one)| Some((one.enrolment.credential, key.names.clone()?)));
+        let mut requests = name_requests(names, true);
+        // Further orders would change the name of the import's file, and what a later command submits.
+        if !deals && !std::mem::take(&mut requests).is_empty() {
+            console.warn("the names in kanji and kana are not recorded (run `warifu credential names` afterwards)");
+        }
+        requests.insert(0, Request::ImportRsa { keys: to_deal, source: RsaKeys::Files(store) });
+        Box::pin(order.run_all(&desk, requests, console)).await
     };
     if !(is_online && (deals || new.is_empty())) {
         dealing?;

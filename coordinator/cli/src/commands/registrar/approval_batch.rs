@@ -17,7 +17,8 @@ use crate::error::{CommandError, Exit};
 #[derive(clap::Args, Debug)]
 #[command(
     after_help = "It shows all that your key will sign, asks once, and prints the result of each row. It waits for \
-    no key or certificate, and is safe to repeat.\n\n\
+    no key or certificate, and is safe to repeat. A row that has a doubt, pins a CA, changes the cluster or destroys a key \
+    is taken only if you name it.\n\n\
     Exits with code 1 if a row has failed or is unfinished, and with 3 if a result or a part of the list is unknown.\n\n\
     Examples:\n  \
     warifu work do --approve-with op-1.key\n  \
@@ -76,6 +77,11 @@ impl ApprovalBatchArgs {
         }
         let missing = Vec::from_iter(list.gaps.iter().map(|gap| gap.text().en));
         missing.iter().for_each(|line| console.warn(line));
+        let unnamed =
+            list.rows.iter().filter(|row| row.is_ready && row.is_for(&officer.id) && row.caution.is_some()).count();
+        if self.rows.is_empty() && unnamed > 0 {
+            console.warn(format!("{unnamed} of your rows are left out until you name them: `warifu work` says why"));
+        }
         let is_whole = list.gaps.iter().all(|gap| *gap == Gap::NoRegistrar);
         let choice = stops.map_or_else(|| self.choose(&list, &officer.id, is_whole), Ok)?;
         let approval_batch = ApprovalBatch::of_rows(inbox.clone(), registrar, &choice, &officer).await?;
@@ -112,7 +118,7 @@ impl ApprovalBatchArgs {
     }
 
     fn choose(&self, list: &WorkList, officer: &Name, is_whole: bool) -> Result<Choice, CommandError> {
-        let own = list.rows.iter().filter(|row| self.rows.is_empty() && row.is_ready && row.is_for(officer));
+        let own = list.rows.iter().filter(|row| self.rows.is_empty() && row.is_routine_for(officer));
         let mut targets = Vec::from_iter(own.map(|row| row.target));
         for text in &self.rows {
             let first = only_named(list.rows.iter().map(|row| row.target), text);
@@ -124,7 +130,7 @@ impl ApprovalBatchArgs {
             match target {
                 Target::Application(id) => choice.applications.extend([id]),
                 Target::Batch(id) => choice.batches.extend([id]),
-                Target::Holder(..) | Target::Site(_) => {}
+                Target::Holder(..) | Target::Site(_) | Target::Roster => {}
             }
         }
         Ok(choice)
@@ -153,7 +159,7 @@ fn is_named(target: Target, text: &str) -> bool {
     match target {
         Target::Application(id) => ReceiptNumber::parse(text) == Some(ReceiptNumber::of(id)) || id.to_string() == text,
         Target::Batch(id) => text.parse::<Reference>().is_ok_and(|reference| reference.matches(id)),
-        Target::Holder(..) | Target::Site(_) => false,
+        Target::Holder(..) | Target::Site(_) | Target::Roster => false,
     }
 }
 

@@ -10,7 +10,7 @@ use warifu_client::error::ErrorKind;
 use warifu_client::keys::OfficerKeyFile;
 use warifu_desk::applications::{self, ApprovalBatch, LeftOut, RowState};
 use warifu_desk::inbox::{Inbox, InboxState, Item};
-use warifu_desk::orders::awaits_card_status;
+use warifu_desk::orders::runs_by_itself;
 use warifu_protocol::{Note, OfficerEntry, Sha256};
 
 use super::{Place, view};
@@ -203,7 +203,7 @@ impl OfficerArgs {
         }
         let has_failed = |item: &&Item| {
             matches!(item.state, InboxState::Blocked { .. } | InboxState::Outdated { .. })
-                && !awaits_card_status(&item.state)
+                && !runs_by_itself(&item.state)
         };
         match outcome.orders.iter().filter(has_failed).count() {
             0 => Ok(()),

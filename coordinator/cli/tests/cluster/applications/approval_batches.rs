@@ -8,7 +8,8 @@ use warifu_application::{Dossier, Stage};
 use warifu_client::clock::now;
 use warifu_client::keys::OfficerKey;
 use warifu_console::ConsoleConfig;
-use warifu_desk::applications::{ApprovalBatch, Choice, Outcome, RowState};
+use warifu_desk::applications::{ApprovalBatch, Choice, Outcome, RowState, hold_back_unverified};
+use warifu_desk::facts::applications::credentials_of;
 use warifu_desk::inbox::{Item, Scope};
 use warifu_desk::orders::OrderFile;
 use warifu_desk::{NewKeys, Progress, Request, Silent};
@@ -112,6 +113,12 @@ async fn twenty_applications_take_one_passphrase_with_four_clicks() -> anyhow::R
         for dossier in &dossiers[..COUNT] {
             ensure_contains!(browser.page, &dossier.receipt_number().to_string());
         }
+        // An applicant is one item, however many orders she needs.
+        let items = browser.page.matches("<summary>指示の全文").count();
+        ensure!(
+            stage == Stage::Key || officer == OPERATORS[1] || items == COUNT,
+            "officer {officer} reads {items} items"
+        );
         // The last applicant loses her licence while the first officer reads.
         office.withdraw(COUNT + 1)?;
         browser.press("/review/", passphrase.trim()).await?;
@@ -191,6 +198,38 @@ async fn a_refusal_concerns_only_its_row(office: &Office, dossiers: &[Dossier]) 
     let states = Vec::from_iter(done.rows.iter().map(|row| row.state));
     ensure_eq!(states, [RowState::Signed, RowState::Signed, RowState::Waiting]);
     ensure_contains!(done.rows[2].notes[0].en, "the CA must revoke");
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_unticked_applicant_gets_no_signature() -> anyhow::Result<()> {
+    let (mut office, dossiers) = Office::with_applications(2).await?;
+    let keys = |approval_batch: ApprovalBatch| {
+        Vec::from_iter(approval_batch.orders().iter().map(|order| credentials_of(&order.0.body.command)))
+    };
+    let [first, second] = [0, 1].map(|place| dossiers[place].status.credential);
+    office.change_setting(DEALT, AT_SITES).await?;
+    ensure_eq!(keys(office.approval_batch(FIRST, &dossiers, &[]).await?), [[first], [second]]);
+
+    // This command writes one order for both.
+    ensure_eq!(office.signs(FIRST, "accept --all")?, 1);
+    let shared = office.open_items(1).await?[0].batch;
+    ensure_eq!(keys(office.approval_batch(SECOND, &dossiers[..1], &[shared]).await?), [[first]]);
+    ensure!(office.approval_batch(SECOND, &[], &[shared]).await?.is_empty());
+    let listed = office.json("work")?;
+    ensure_eq!(listed["total"].as_u64(), listed["rows"].as_array().map(|rows| rows.len() as u64));
+
+    // The inbox refuses an order that the approval batch would not sign for her application.
+    let (inbox, registrar) = office.parts().await?;
+    let subject = SubjectFields::new("JP", None, "Saburo", "1")?;
+    let enrolment = Enrolment { credential: first, holder: dossiers[0].application.holder(), subject };
+    let keys = NewKeys::RsaAtSites(warifu_threshold::rsa::KeySize::Rsa2048);
+    let plan = inbox.desk().plan(Request::Enrol(vec![enrolment], keys), &Silent).await?;
+    inbox.post(plan.orders(), office.key_of(FIRST), &Silent).await?;
+    let mut items = office.open_items(2).await?;
+    hold_back_unverified(&inbox, Some(&registrar), &mut items).await?;
+    ensure!(items[0].may_approve(office.key_of(SECOND).officer()), "{}", items[0].status());
+    ensure_contains!(items[1].status(), "names another holder or subject");
     Ok(())
 }
 

@@ -65,6 +65,9 @@ async fn show(office: &Office, real: &Signed, file: &Signed, changes: &[(&str, V
     office.desk_to_registrar.behave(move |request, forward| {
         let body = match request.route().as_str() {
             "GET /v1/dossiers" | "POST /v1/checks" => json!({ "applications": [dossier], "next": null }),
+            "GET /v1/queue" => {
+                json!({ "page": { "applications": [dossier] }, "other_undecided": 0, "other_decided": [] })
+            }
             "GET /v1/dossiers/{id}" => dossier.clone(),
             "GET /v1/dossiers/{id}/original" => original.clone(),
             "POST /v1/originals" => json!({ "originals": [original] }),
@@ -151,8 +154,8 @@ async fn offer_in_console(office: &Office) -> anyhow::Result<String> {
     let (desk, officer_key) = (office.true_inbox.desk().clone(), office.run.cluster.officers.files[0].clone());
     let registrar = Some(office.registrar.clone());
     let mut browser = Browser::enter(ConsoleConfig { port: 0, desk, officer_key, registrar }).await?;
-    browser.open("/applications")?;
-    browser.press("/applications/accept", "").await?;
+    browser.open("/")?;
+    browser.press("/sitting", "").await?;
     Ok(browser.page)
 }
 

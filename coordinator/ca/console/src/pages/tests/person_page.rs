@@ -1,6 +1,6 @@
 //! A person's page and her audit trail.
 
-use warifu_desk::directory::HolderRow;
+use warifu_desk::directory::{CardStatus, HolderRow};
 use warifu_desk::person::PersonRecord;
 use warifu_pages::{Language, text};
 use warifu_protocol::credential_history::{
@@ -9,10 +9,16 @@ use warifu_protocol::credential_history::{
 use warifu_protocol::key_directory::KeysRow;
 use warifu_protocol::renewal::{CredentialKeys, GeneratedKey, NextKey};
 use warifu_protocol::wire::CredentialState;
-use warifu_protocol::{CredentialChange, Origin, Threshold};
+use warifu_protocol::{
+    AuthenticatorKind, CommandClass, CredentialChange, OfficerEntry, OfficerRole, Origin, Threshold,
+};
 use warifu_testkit::{NOW, World, name};
 
-use super::{HOUR_MILLIS, Holder, audit, events, holder, holder_of, id, item, japanese_text, page, row};
+use super::{
+    HOUR_MILLIS, Holder, audit, cluster, events, holder, holder_of, id, item, japanese_text, overview_of, page,
+    page_for, row,
+};
+use crate::page::Page;
 use crate::widgets::short;
 
 pub(super) fn history(holder: HolderRow) -> CredentialHistory {
@@ -159,4 +165,72 @@ fn a_retired_holders_card_is_not_offered_for_resumption() {
         person.row.state = state;
         assert_eq!(holder::view(&page(Language::English, ""), &person).0.contains("Found: resume"), is_offered);
     }
+}
+
+#[test]
+fn her_page_begins_with_whether_she_can_sign() {
+    type Edit = fn(&mut CredentialHistory, &mut Holder);
+    let cases: [(Edit, &str); 11] = [
+        (|_, _| {}, "She can sign</strong></div>"),
+        (|her, _| her.keys.holder.suspended_by_order = true, "suspended her</div><div>Who must act: operator"),
+        (|her, _| her.keys.holder.certificate = None, "no certificate yet</div><div>Who must act: operator"),
+        (
+            |her, _| her.keys.holder.certificate_ends = Some(NOW.minus(1)),
+            "has expired: renew it</div><div>Who must act: ",
+        ),
+        (|her, _| her.cards.clear(), "bind a new one</div><div>Who must act: the holder"),
+        (|her, _| her.keys.holder.state = CredentialState::Revoked, "has ended</div></div>"),
+        (
+            |her, _| {
+                (her.keys.holder.state, her.certificates[0].listing) = (CredentialState::Suspended, CrlListing::Held)
+            },
+            "Who must act: the CA",
+        ),
+        (
+            |her, _| {
+                (her.keys.holder.state, her.certificates[0].revocation_due_since) =
+                    (CredentialState::Suspended, Some(NOW))
+            },
+            "her key has leaked",
+        ),
+        (
+            |_, shown| shown.status.iter_mut().for_each(|status| status.reasons.push(String::new())),
+            "Who must act: the sites",
+        ),
+        (|_, shown| shown.status = None, "It is unknown whether she can sign"),
+        (|her, _| her.keys.holder.credential = id(99), "The sites do not answer"),
+    ];
+    for (place, (edit, expected)) in cases.into_iter().enumerate() {
+        let mut shown = Holder { status: Some(overview_of(&cluster(), 0).status), ..holder_of(0) };
+        let mut her =
+            history(HolderRow { state: CredentialState::Active, certificate_ends: Some(NOW.plus(1)), ..row(0) });
+        her.cards.push(CardStatus {
+            card: id(0),
+            ends: Some(NOW.plus(1)),
+            is_revoked: false,
+            kind: AuthenticatorKind::MyNumberCard,
+            crl_fresh_until: Some(NOW.plus(1)),
+        });
+        edit(&mut her, &mut shown);
+        shown.details.person = PersonRecord::of(vec![her], NOW);
+        let text = holder::view(&page(Language::English, ""), &shown).0;
+        let first = text.split("<div id=\"retirement\"").next().expect("a beginning");
+        assert!(first.contains(expected) && first.contains("She can sign") == (place == 0), "{expected}: {first}");
+        japanese_text(&holder::view(&page(Language::Japanese, ""), &shown).0);
+    }
+}
+
+#[test]
+fn a_role_is_offered_only_what_it_approves() {
+    let mut revoked = holder_of(2);
+    revoked.row.state = CredentialState::Revoked;
+    let offers = |page: &Page| {
+        let text = holder::view(page, &holder_of(2)).0 + &holder::view(page, &revoked).0;
+        ["/revoke?", "/suspend-card?", "/destroy?"].map(|action| text.contains(action))
+    };
+    let operator = page_for(CommandClass::Revoke);
+    assert_eq!(offers(&operator), [true, true, false]);
+    assert_eq!(offers(&page_for(CommandClass::Destroy)), [false, false, true]);
+    let officer = OfficerEntry { role: OfficerRole::Auditor, ..operator.officer.clone() };
+    assert!(!holder::view(&Page { officer, ..operator }, &holder_of(2)).0.contains("<form"));
 }

@@ -1,8 +1,9 @@
 //! The first page.
 
 use warifu_desk::facts::Assessment;
-use warifu_desk::work::{Gap, Party, Row, Target, Topic, WorkList};
+use warifu_desk::work::{Gap, Party, Row, Target, Topic, Unread, Urgency, WorkList};
 use warifu_pages::{Language, text};
+use warifu_protocol::Sha256;
 use warifu_testkit::{NOW, name};
 
 use super::{cluster, id, label, overview_of, page};
@@ -23,20 +24,62 @@ pub(super) fn list_of(page: &Page, rows: usize) -> WorkList {
         since: Some(NOW),
         due: (number == 0).then(|| NOW.minus(1)),
         is_ready: number & 2 == 0,
+        urgency: Urgency::Other,
+        caution: None,
     };
-    WorkList { rows: (0..rows).map(row).collect(), gaps: Vec::new() }
+    WorkList { rows: (0..rows).map(row).collect(), ..WorkList::default() }
 }
 
 #[test]
 fn only_her_rows_that_need_no_check_are_ticked() {
     let page = page(Language::English, "");
-    let shown = view(&page, &list_of(&page, 8)).0;
-    assert_eq!(["Your work (4)", "checkbox", "Overdue"].map(|words| shown.matches(words).count()), [1, 2, 1]);
+    let mut list = list_of(&page, 12);
+    list.rows[8].caution = Some(text!("鍵を廃棄します。", "It destroys a key."));
+    let shown = view(&page, &list).0;
+    let counted = ["Your work (6)", "checkbox", " checked", ">Overdue<", "caution bad"];
+    assert_eq!(counted.map(|words| shown.matches(words).count()), [1, 3, 2, 1, 1]);
+    assert!(shown.contains(&format!("value=\"{}\">", id::<32, Sha256>(8))), "{shown}");
+    assert!(!view(&super::page(Language::English, "tick=none"), &list).0.contains(" checked"));
+}
+
+/// Returns the numbers of the holders on the page, in their order.
+fn listed(query: &str, list: &WorkList) -> Vec<usize> {
+    let shown = view(&page(Language::English, query), list).0;
+    shown.split(">dr-").skip(1).filter_map(|rest| rest.split_once('<')?.0.parse().ok()).collect()
+}
+
+#[test]
+fn her_backlog_buries_no_stop_and_is_counted_whole() {
+    let page = page(Language::English, "");
+    let mut list = list_of(&page, 200);
+    list.rows[199].urgency = Urgency::Stop;
+    list.unread.push(Unread { topic: Topic::Applications, count: 9_800, by: list.rows[0].by.clone() });
+    assert_eq!(listed("", &list)[..3], [199, 0, 2]);
+    let shown = view(&page, &list).0;
+    assert!(
+        ["Open (10000)", "Applications (10000)", "Your work (9900)", "name=\"others\">"]
+            .iter()
+            .all(|part| shown.contains(part))
+    );
+}
+
+#[test]
+fn rows_are_filtered_and_sorted() {
+    let mut list = list_of(&page(Language::English, ""), 6);
+    list.rows[4].due = Some(NOW.minus(2));
+    for (query, expected) in [
+        ("", &[0, 2, 4, 1, 3, 5][..]),
+        ("only=own&sort=due", &[4, 0, 2]),
+        ("only=unticked", &[2]),
+        ("only=overdue", &[0, 4]),
+    ] {
+        assert_eq!(listed(query, &list), expected, "{query}");
+    }
 }
 
 #[test]
 fn a_list_with_a_gap_never_says_that_there_is_no_work() {
-    let shown = |gaps| japanese_text(&view(&page(Language::Japanese, ""), &WorkList { rows: Vec::new(), gaps }).0);
+    let shown = |gaps| japanese_text(&view(&page(Language::Japanese, ""), &WorkList { gaps, ..WorkList::default() }).0);
     assert!(shown(Vec::new()).contains("見つかりませんでした"));
     let cause = || text!("応答がありません。", "it does not answer");
     let failures = [Gap::Registrar(cause()), Gap::Inbox(cause()), Gap::Steps(cause()), Gap::Sites(cause())];

@@ -225,3 +225,20 @@ fn a_list_gives_each_file_its_own_passphrase_for_both_readings() {
     std::fs::set_permissions(&list, std::os::unix::fs::PermissionsExt::from_mode(0o644)).expect("opens it");
     assert!(desk.refusal("./ list.csv").contains("chmod 600"));
 }
+
+#[test]
+fn a_list_gives_each_key_its_holders_japanese_names() {
+    let desk = Desk::new();
+    for (number, (file, _)) in KEPT.iter().enumerate() {
+        desk.put(&format!("dr-{number}.p12"), file);
+    }
+    let [(_, first), (_, second)] = KEPT;
+    desk.put(
+        "list.csv",
+        format!(
+            "holder,cn,serial,氏名,フリガナ,passphrase\ndr-0,A,7,髙橋 花子,タカハシ,{first}\ndr-1,B,8,,,{second}\n"
+        ),
+    );
+    let names = Vec::from_iter(desk.read("./ list.csv").expect("read").into_iter().map(|key| key.names));
+    assert_eq!(names, [Some(("髙橋 花子".parse().ok(), "タカハシ".parse().ok())), None]);
+}

@@ -6,19 +6,19 @@ use warifu_client::clock::now;
 use warifu_client::connection::Connection;
 use warifu_protocol::credential_history::{DuePlace, Duty};
 use warifu_protocol::stop_reason::{CredentialStop, LeakedKey, OrderedReason};
-use warifu_protocol::{ObjectVersion, OfficerRole, OrderCommand, Sha256};
-use warifu_testkit::DAY;
+use warifu_protocol::{AnchorKind, ObjectVersion, OfficerRole, OrderCommand, Sha256};
+use warifu_testkit::{Ca, DAY};
 
-use super::{Office, id, next_keys, switch_to};
+use super::{Office, id, install, next_keys, switch_to};
 use crate::Silent;
 use crate::applications::{ApprovalBatch, Choice};
-use crate::batch::{BatchRequest, Holders};
+use crate::batch::{BatchRequest, Holders, Input, List, Status};
 use crate::directory::Tabular as _;
-use crate::inbox::Inbox;
+use crate::inbox::{Inbox, InboxState};
 use crate::orders::OrderFile;
 use crate::renewal::{KeyNote, OwedRevocation};
 use crate::tests::coordinator::of_roster_only;
-use crate::work::{Extent, Gap, Party, Topic, WorkList};
+use crate::work::{Extent, Gap, Party, Place, Topic, WorkList};
 
 impl Office {
     async fn work(&self) -> WorkList {
@@ -27,7 +27,7 @@ impl Office {
 
     /// Returns what others owe to holder 1.
     async fn owed_to_first(&self) -> Vec<String> {
-        let WorkList { mut rows, gaps } = self.work().await;
+        let WorkList { mut rows, gaps, .. } = self.work().await;
         assert_eq!(gaps, [Gap::NoRegistrar]);
         rows.retain(|row| row.by != Party::Holder && row.person.as_ref().is_some_and(|(id, _)| id.as_str() == "dr-1"));
         rows.iter().map(|row| format!("{}: {}", row.topic.word(), row.by.text().en)).collect()
@@ -114,7 +114,7 @@ async fn the_certificate_of_a_destroyed_key_is_owed_until_a_crl_lists_it() {
 async fn one_topic_is_read_on_from_a_place() {
     let office = Office::open();
     let place = DuePlace { at: now().plus(15 * DAY), credential: id(1) };
-    for (after, count) in [(None, 2), (Some(place), 1)] {
+    for (after, count) in [(None, 2), (Some(Place::Duty(place)), 1)] {
         let extent = Extent::Only(Topic::Holders(Duty::CertificateEnd), after);
         assert_eq!(WorkList::read(&office.desk, None, extent).await.rows.len(), count);
     }
@@ -126,7 +126,8 @@ async fn unsigned_site_list_leaves_gap_but_keeps_approvals() {
     office.post(next_keys(&[1], None)).await;
     office.coordinator.lie(paths::FACTS, of_roster_only());
     let list = office.work().await;
-    assert!(list.rows.len() == 1 && matches!(list.gaps[..], [Gap::Sites(_), Gap::NoRegistrar]), "{:?}", list.gaps);
+    assert_eq!(Vec::from_iter(list.rows.iter().map(|row| row.topic)), [Topic::Officers, Topic::Approvals]);
+    assert!(matches!(list.gaps[..], [Gap::Sites(_), Gap::NoRegistrar]), "{:?}", list.gaps);
     assert!(OwedRevocation::all(office.sites()).await.is_err());
 }
 
@@ -150,4 +151,44 @@ async fn a_stop_goes_ahead_of_a_registrar_that_hangs() {
     let approval_batch = approval_batch.expect("an approval batch");
     assert_eq!(approval_batch.orders().len(), 1);
     assert!(approval_batch.rows()[0].notes[0].en.contains("the stop goes first"));
+}
+
+#[tokio::test]
+async fn a_switch_before_its_cas_crl_says_that_it_will_run_by_itself() {
+    let mut office = Office::open();
+    office.ca = Ca::at(AnchorKind::HpkiSigning, "Successor", now());
+    let anchors = [office.desk.cluster.anchors.clone(), vec![office.ca.anchor()]].concat();
+    office.order(OrderCommand::UpdateAnchors { anchors });
+    office.desk = office.desk.refreshed().await.expect("a roster");
+    office.generate(2, 3);
+    let plan = office.desk.plan_batch(install(&office.certificate(2, 3)), &Silent).await.expect("a plan").plan;
+    let inbox = Inbox::of(&office.desk).expect("an inbox");
+    let items = inbox.post(plan.orders(), &office.operator(), &Silent).await.expect("an item");
+    let status = items[0].order_status().text();
+    assert!(status.en.contains("CRL of CN=Successor") && status.en.contains("runs by itself"), "{status:?}");
+    assert!(status.ja.contains("CN=Successor") && status.ja.contains("自動的に"), "{status:?}");
+    let rows = office.work().await.rows;
+    assert!(rows.iter().any(|row| row.details.contains(&status) && !row.by.officers().is_empty()), "{rows:?}");
+
+    let crl = office.ca.crl(1, now(), &[]);
+    office.change(|world| world.must_load_list(&crl, 1));
+    let state = inbox.find(&[items[0].digest]).await.expect("an item").remove(0).state;
+    assert!(matches!(state, InboxState::Submitting | InboxState::Done { .. }), "{state:?}");
+}
+
+#[tokio::test]
+async fn a_list_says_which_columns_were_compared() {
+    let office = Office::open();
+    let plan = async |header: &str| {
+        let input =
+            Input { name: "list.csv".to_owned(), bytes: format!("holder,{header}\ndr-1,Saburo Tanin\n").into() };
+        let request = BatchRequest::Revoke { holders: Holders::List(List { input, as_written: false }), reason: None };
+        let batch = office.desk.plan_batch(request, &Silent).await.expect("a plan");
+        let reading = batch.reading.expect("a list");
+        (batch.lines[0].status, reading.compared.concat(), reading.ignored.concat())
+    };
+    for header in ["退職者氏名", "職員氏名", "薬剤師名", "歯科医師名", "姓名"] {
+        assert_eq!(plan(header).await, (Status::Invalid, header.to_owned(), String::new()));
+    }
+    assert_eq!(plan("Employee name").await, (Status::Planned, String::new(), "Employee name".to_owned()));
 }
