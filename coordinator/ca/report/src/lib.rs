@@ -22,6 +22,7 @@ mod file;
 mod page;
 mod party;
 pub mod plot;
+mod questions;
 mod report;
 #[cfg(test)]
 mod tests;
@@ -31,13 +32,13 @@ mod verification;
 
 pub use annex::ANNEX_HEADER;
 pub use answers::{
-    ANSWERS_BYTES_MAX, Answer, Answers, AnswersError, Deviation, NAME_CHARACTERS_MAX, Opinion,
-    STATEMENT_CHARACTERS_MAX, answers_template,
+    ANSWERS_BYTES_MAX, Answer, Answers, AnswersError, Deviation, NAME_CHARACTERS_MAX, Opinion, STATEMENT_CHARACTERS_MAX,
 };
 pub use attestation::{Attestation, AttestationBody, ChainError};
 pub use criteria::{Criterion, Finding, Outcome, Part, Status};
 pub use file::{Form, REPORT_BYTES_MAX, ReadError, is_newer_format, is_report};
 pub use party::Party;
+pub use questions::answers_template;
 pub use report::{Report, SignedReport, Tally};
 pub use time::{Period, PeriodError, duration, japan_time};
 pub use verification::{Check, ReportVerdict, Verification, verify, verify_with_roster};
