@@ -11,7 +11,7 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::thread;
 use std::time::Duration;
 
-use warifu_protocol::{Genesis, KeyRules};
+use warifu_protocol::{Genesis, KeyApprovers, KeyRules};
 use warifu_testkit::{Wait, must_signal};
 
 use crate::support::command::{Ended, Ends as _, Guarded, WARIFU, warifu};
@@ -154,7 +154,7 @@ fn every_promise_of_quickstart_holds() {
     assert!(result("generate the doctor's key at the sites").starts_with("RSA-2048, never whole"), "{steps:?}");
     assert!(result("import the pharmacist's key").starts_with("RSA-2048"), "{steps:?}");
     let founded = Genesis::from_toml(&fs::read_to_string(place.join("genesis.toml")).unwrap()).unwrap();
-    assert_eq!(founded.body().key_rules, Some(KeyRules::default()));
+    assert_eq!(founded.body().key_rules, Some(KeyRules { approvers: KeyApprovers::Operators, ..KeyRules::default() }));
     assert!(result("officers accept, each asked once").contains("never whole"), "{steps:?}");
     assert!(!told.contains("warning"), "{told}");
     assert!(result("the dentist logs in and signs").starts_with("valid, by Dentist"), "{steps:?}");

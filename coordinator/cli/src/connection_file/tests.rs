@@ -41,7 +41,8 @@ fn every_command_takes_every_connection_option_from_the_file() {
         "officer-key",
     ];
     /// Options of the same names that mean something else.
-    const OTHERS: [&str; 2] = ["warifu genesis sign --genesis", "warifu setup sign-sample --api"];
+    const OTHERS: [&str; 3] =
+        ["warifu genesis sign --genesis", "warifu roster name --officer", "warifu setup sign-sample --api"];
     let mut program = crate::command();
     program.build();
     let mut open = vec![("warifu".to_owned(), &program)];

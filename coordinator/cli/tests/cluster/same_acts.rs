@@ -35,13 +35,12 @@ const LEAVE: &[(&str, &str)] = &[("reason-kind", "leave")];
 const NEW_NAME: &[(&str, &str)] = &[("common_name", "Ｙａｋｕｚａｉ")];
 
 /// A second officer who asks for the same completes the first one's order, and posts no other.
-const ACTS: [Act; 14] = [
+const ACTS: [Act; 13] = [
     act("operator-1", ("note HOLDER ticket-4711", 0), ("note", &[("note", "ticket-4711")]), ("active", 0)),
     act("operator-1", ("suspend-card HOLDER --bound CARD", 0), ("suspend-card", &[]), ("certified", 0)),
     act("operator-1", ("resume-card HOLDER --bound CARD", 0), ("resume-card", &[]), ("certified", 1)),
     act("operator-2", ("resume-card HOLDER --bound CARD", 0), ("resume-card", &[]), ("active", 0)),
     act("operator-1", ("suspend HOLDER --reason leave", 0), ("suspend?", LEAVE), ("suspended", 0)),
-    act("security-1", ("resume HOLDER", 0), ("resume?", &[]), ("suspended", 1)),
     act("operator-1", ("resume HOLDER", 0), ("resume?", &[]), ("suspended", 1)),
     act("operator-2", ("resume HOLDER", 0), ("resume?", &[]), ("active", 0)),
     act("operator-1", ("rename HOLDER --common-name Ｙａｋｕｚａｉ", 0), ("rename", NEW_NAME), ("active", 1)),

@@ -308,7 +308,7 @@ mod tests {
         Item::verify(&cluster, entry, false, NOW)
     }
 
-    fn order(entry: &mut InboxEntry) -> &mut warifu_protocol::Order {
+    fn order(entry: &mut InboxEntry) -> &mut Order {
         entry.order.as_mut().expect("an order")
     }
 
@@ -347,14 +347,14 @@ mod tests {
 
     #[test]
     fn only_an_approved_binding_is_said_to_wait_for_its_card() {
-        let reason = warifu_protocol::Refusal::OcspMissing { issuer: String::new(), reason: String::new() }.to_string();
+        let reason = Refusal::OcspMissing { issuer: String::new(), reason: String::new() }.to_string();
         let item = verified(|entry| entry.state = InboxState::Blocked { reason }).expect("an item");
         assert_eq!(item.state, InboxState::Waiting);
     }
 
     #[test]
     fn only_an_approved_switch_is_said_to_wait_for_a_backup() {
-        let reason = warifu_protocol::Refusal::NextKeyNotBackedUp.to_string();
+        let reason = Refusal::NextKeyNotBackedUp.to_string();
         let item = verified(|entry| entry.state = InboxState::Blocked { reason }).expect("an item");
         assert_eq!(item.state, InboxState::Waiting);
     }

@@ -1,5 +1,7 @@
 //! A doctor's life with OCSP alone, from her application to a renewed card.
 
+use std::time::Duration;
+
 use warifu_client::card::SoftwareCard;
 use warifu_client::files::{self, MODE_SECRET};
 use warifu_testkit::{ensure_eq, until};
@@ -21,6 +23,8 @@ async fn a_doctor_applies_signs_and_renews_her_card_with_no_crl_of_jpki() -> any
     cards.learn(&old.card_file)?;
     signatures.revoke(&signature_key, "certificateHold")?;
     office.refused(&apply("old", 1, ""), &["revoked"])?;
+    // Answers are dated to the second, and a hold outranks a good answer of the same second.
+    tokio::time::sleep(Duration::from_secs(1)).await;
     signatures.learn(&signature_key)?;
     let credential = text(&office.json(&apply("old", 1, ""))?, "credential")?.parse()?;
     let old = Holder { credential, ..old };

@@ -5,7 +5,7 @@ use std::path::Path;
 
 use anyhow::ensure;
 use warifu_protocol::genesis::FORMAT_LEGACY;
-use warifu_protocol::{GenesisDocument, KeyRules};
+use warifu_protocol::{GenesisDocument, KeyApprovers, KeyRules};
 use warifu_testkit::{ensure_eq, eventually, until};
 use warifu_trial::cluster::{COORDINATOR_COMMAND, EXIT_WITH_STDIN, NODE_COMMAND, Process, free_addresses};
 
@@ -32,7 +32,10 @@ fn trial_is_strict_with_legacy_drafts_refused() -> anyhow::Result<()> {
     let (shell, file) = (Shell(directory.path(), &[]), directory.path().join("genesis.toml"));
     shell.run("setup --trial --out .", 0)?;
     let mut document = GenesisDocument::from_toml(&fs::read_to_string(&file)?)?;
-    ensure_eq!(document.genesis.key_rules, Some(KeyRules::default()));
+    ensure_eq!(
+        document.genesis.key_rules,
+        Some(KeyRules { approvers: KeyApprovers::Operators, ..KeyRules::default() })
+    );
     let shown = shell.run("genesis show genesis.toml", 0)?.out;
     for row in [
         ["strict cluster", "consent"],

@@ -98,12 +98,14 @@ fn choose_keys(run: &Running) -> anyhow::Result<()> {
 async fn change_the_rules(run: &Running) -> anyhow::Result<()> {
     run.ends(2, "policy keys --allow imports --forbid imports")?;
     run.ends(2, "policy keys --rsa-bits 4096")?.err_has("2048 or 3072")?;
-    run.json("policy keys --forbid imports --allow ed25519 --rsa-bits 3072 --order-out rules.json")?;
+    run.json(
+        "policy keys --forbid imports --allow ed25519 --rsa-bits 3072 --approvers operators --order-out rules.json",
+    )?;
     run.submit_with_consents("rules.json", 0)?;
     until_all_applied(&run.cluster).await?;
     ensure_eq!(
         run.json("policy show")?["key_rules"],
-        json!({"imports": false, "dealers": false, "ed25519": true, "rsa_bits": 3072, "approvers": "security-officers"})
+        json!({"imports": false, "dealers": false, "ed25519": true, "rsa_bits": 3072, "approvers": "operators"})
     );
     toml::from_str::<toml::Table>(&run.ends(0, "policy show")?.out)?;
     run.ends(2, "roster name --site 99 Osaka --order-out names.json")?.err_has("a site's id is 1 to")?;

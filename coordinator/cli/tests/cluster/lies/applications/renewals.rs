@@ -59,8 +59,8 @@ async fn each_operator_verifies_handover_with_sites() -> anyhow::Result<()> {
     until("the binding is posted", async || Ok(!office.carry_out(Step::Install, &real).await?.is_empty())).await?;
 
     let items = office.open_orders(&real).await?;
-    let choice = Choice { batches: [items[0].batch].into(), ..Choice::default() };
-    let from_the_list = async || {
+    let from_the_list = async |application| {
+        let choice = Choice { batches: [items[0].batch].into(), applications: [application].into() };
         let (inbox, officer) = (office.true_inbox.clone(), office.officer(Step::Bind).officer());
         anyhow::Ok(ApprovalBatch::of_rows(inbox, Some(office.registrar.clone()), &choice, officer).await?)
     };
@@ -77,11 +77,11 @@ async fn each_operator_verifies_handover_with_sites() -> anyhow::Result<()> {
         ];
         show(&office, &real, &thief, &changes).await?;
         believed.unless(office.prepare(Step::Bind, &thief).await, "accept it by its identifier");
-        believed.unless(from_the_list().await, "accept it by its identifier");
+        believed.unless(from_the_list(thief.id).await, "accept it by its identifier");
     }
     // The registrar hides the application, is away, or is not named.
     office.desk_to_registrar.edit(|_, body| *body = json!({ "applications": [], "next": null }));
-    ensure!(from_the_list().await?.is_empty());
+    ensure!(from_the_list(real.id).await?.is_empty());
     let is_held_back = async |client| {
         let mut items = items.clone();
         let _ = hold_back_unverified(&office.true_inbox, client, &mut items).await;
@@ -95,7 +95,7 @@ async fn each_operator_verifies_handover_with_sites() -> anyhow::Result<()> {
     let in_a_file = office.desk.check_orders(items[0].order.as_slice(), &Silent).await.err();
     ensure_matches!(in_a_file, Some(error) if error.to_string().contains("compares the names"));
     office.desk_to_registrar.be_honest();
-    ensure_eq!(from_the_list().await?.orders().len(), 1);
+    ensure_eq!(from_the_list(real.id).await?.orders().len(), 1);
     believed.none()
 }
 
