@@ -89,10 +89,8 @@ class Guide(Week):
         self.play("apply", 1001, "佐藤 花子", "Hanako Sato")
         self.sit("operator-1")
         self.browser.expect("あなたの作業 (1)", "Hanako Sato", "受付番号")
-        self.approve("申請の受理", "security-1")
-        self.go("作業一覧へ")
-        self.browser.expect("あなたの作業 (1)", "セキュリティ責任者の追加", "security-2")
-        self.approve("鍵の承認", "security-2")
+        self.approve("申請の受理", "operator-1")
+        self.approve("鍵の承認", "operator-2")
         self.approve("証明書とカードの承認", "operator-1")
         self.approve("カードの承認", "operator-2")
         self.await_row("operator-1", DOCTOR, is_listed=False)
@@ -111,23 +109,21 @@ class Guide(Week):
         self.go("受理する")
         self.sign("署名する")
         self.approve("新しい氏名の承認", "operator-2")
-        self.approve("鍵の承認", "security-1", "security-2")
+        self.approve("鍵の承認", "operator-1", "operator-2")
         self.await_next_certificate()
         self.approve("証明書の承認", "operator-1")
         self.await_row("operator-1", DOCTOR, is_listed=False)
 
     def change_a_key(self) -> None:
-        self.find("security-1", "佐藤", "鈴木 花子")
+        self.find("operator-1", "佐藤", "鈴木 花子")
         self.browser.press("次の鍵で更新する")
         self.review()
-        self.approve(DOCTOR, "security-2")
+        self.approve(DOCTOR, "operator-2")
         self.await_row("operator-1", "次の鍵への切り替え")
-        self.go("次の鍵への切り替え")
-        request = self.browser.save("1. 発行要求", f"{DOCTOR}-next.csr")
-        self.play("certify", request)
-        self.browser.fill("2. 認証局", str(request.with_suffix(".pem")))
-        self.review()
         self.play("back-up")
+        self.await_row("operator-1", "届いた証明書の登録")
+        self.go("届いた証明書の登録")
+        self.review()
         self.await_row("operator-1", DOCTOR, is_listed=False)
 
     def replace_a_lost_card(self) -> None:
@@ -179,7 +175,7 @@ class Guide(Week):
         """It comes last, because the sites then begin to generate twenty keys."""
         for number, (given, surname) in enumerate(itertools.product(GIVEN_NAMES, SURNAMES), 2001):
             self.play("apply", number, f"{surname} {given}", f"{GIVEN_NAMES[given]} {SURNAMES[surname]}")
-        for row, officer in [("申請の受理", "security-1"), ("鍵の承認", "security-2")]:
+        for row, officer in [("申請の受理", "operator-1"), ("鍵の承認", "operator-2")]:
             self.approve(row, officer)
             self.photograph(f"twenty-{officer}", "20 件に署名しました。")
 

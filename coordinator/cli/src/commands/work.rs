@@ -65,7 +65,7 @@ struct Output {
 #[derive(Serialize)]
 struct Line {
     kind: &'static str,
-    /// A receipt number, an inbox reference, a credential, a node or the roster.
+    /// A receipt number, an inbox reference, a credential, a node, the roster or the registrar.
     reference: String,
     holder: Option<Name>,
     name: Option<String>,
@@ -142,6 +142,7 @@ impl Line {
                 Target::Holder(credential, _) => credential.to_string(),
                 Target::Site(node) => format!("node {node}"),
                 Target::Roster => "roster".to_owned(),
+                Target::Notice => "registrar".to_owned(),
             },
             holder,
             name,

@@ -5,7 +5,6 @@ use warifu_application::{Date, Dossier, Doubt, LicenceVerdict, OfficerVerdict, O
 use warifu_desk::applications::purpose;
 use warifu_desk::facts::applications::Obstacle;
 use warifu_pages::{Explain as _, Language, Text, notes};
-use warifu_protocol::OfficerRole;
 
 use crate::page::Page;
 use crate::widgets::{Tone, badge, banner, day, english, facts, plain, remarks, short, table, time};
@@ -74,7 +73,7 @@ pub(super) fn view(page: &Page, dossier: &Dossier) -> Markup {
         }
         (comparison(page, dossier))
         div.card { h2 { (page.t("確認の結果", "What was checked")) } (checks(page, dossier)) }
-        @if Stage::OPEN.contains(&status.stage) && page.officer.role != OfficerRole::Auditor {
+        @if Stage::OPEN.contains(&status.stage) && !page.officer.role.only_reads() {
             div.card { h2 { (page.t("判断", "Decision")) } (forms(page, dossier)) }
         }
     }

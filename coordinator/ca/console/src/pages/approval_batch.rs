@@ -44,7 +44,7 @@ async fn begin(State(app): State<Arc<App>>, form: PostedForm) -> Reply {
             match row.target {
                 Target::Application(id) => choice.applications.extend([id]),
                 Target::Batch(id) => choice.batches.extend([id]),
-                Target::Holder(..) | Target::Site(_) | Target::Roster => {}
+                Target::Holder(..) | Target::Site(_) | Target::Roster | Target::Notice => {}
             }
         }
     }

@@ -23,6 +23,7 @@ use warifu_threshold::Suite;
 use zip::ZipWriter;
 use zip::write::SimpleFileOptions;
 
+use super::applications::registrar;
 use super::{batch_lines, jobs, keys, reasons};
 use crate::app::App;
 use crate::failure::{Failure, Reply};
@@ -41,11 +42,11 @@ pub(super) struct Kind {
     key: &'static str,
     title: [&'static str; 2],
     help: [&'static str; 2],
-    /// The header row of its list; `None` if it takes many files.
+    /// The header row of its list; `None` if it takes many files, or none.
     columns: Option<&'static str>,
 }
 
-pub(super) const KINDS: [Kind; 12] = [
+pub(super) const KINDS: [Kind; 13] = [
     Kind {
         key: "enrol",
         title: ["加入者の登録", "Enrol holders"],
@@ -87,6 +88,15 @@ pub(super) const KINDS: [Kind; 12] = [
             "Without a list, every generated next key is included. Installing the issued certificates switches the keys.",
         ],
         columns: Some("holder"),
+    },
+    Kind {
+        key: "issued",
+        title: ["届いた証明書の登録", "Install issued certificates"],
+        help: [
+            "登録局が認証局から受け取った、次の鍵の証明書をすべて登録します。鍵が切り替わります。",
+            "Install all certificates of next keys that the registrar has got from the CA. That switches the keys.",
+        ],
+        columns: None,
     },
     Kind {
         key: "cancel-next-keys",
@@ -152,7 +162,7 @@ impl Kind {
     fn is_for(&self, page: &Page) -> bool {
         page.can(match self.key {
             "enrol" => return page.can_enrol(),
-            "requests" | "next-requests" | "certificates" => CommandClass::InstallCertificate,
+            "requests" | "next-requests" | "certificates" | "issued" => CommandClass::InstallCertificate,
             "next-keys" => CommandClass::NextKey,
             "cancel-next-keys" => CommandClass::Destroy,
             "bindings" => return page.can(CommandClass::BindFirst) || page.can(CommandClass::BindFurther),
@@ -197,9 +207,11 @@ pub(super) fn form(page: &Page, kind: &Kind, cluster: &ClusterRecord) -> Markup 
         p { (page.t(kind.help[0], kind.help[1])) }
         form.card.narrow method="post" action={ "/batches/" (kind.key) } enctype="multipart/form-data" {
             (page.token())
-            label.field {
-                @if kind.columns.is_some() { (page.t("表（CSV か Excel のブック）", "List (CSV or Excel workbook)")) } @else { (page.t("ファイル（複数選択できます）", "Files (choose as many as you have)")) }
-                input type="file" name="files" multiple[kind.columns.is_none()] required[!is_export && kind.key != "next-keys"] autofocus;
+            @if kind.key != "issued" {
+                label.field {
+                    @if kind.columns.is_some() { (page.t("表（CSV か Excel のブック）", "List (CSV or Excel workbook)")) } @else { (page.t("ファイル（複数選択できます）", "Files (choose as many as you have)")) }
+                    input type="file" name="files" multiple[kind.columns.is_none()] required[!is_export && kind.key != "next-keys"] autofocus;
+                }
             }
             @if let Some(columns) = kind.columns {
                 p.quiet {
@@ -310,6 +322,10 @@ async fn upload(State(app): State<Arc<App>>, Path(key): Path<String>, form: Post
         }
         "cancel-next-keys" => BatchRequest::CancelNextKeys(Holders::List(list()?)),
         "certificates" => installation(&form)?,
+        "issued" => {
+            let none = text!("登録を待っている証明書はありません。", "The registrar has no certificate to install.");
+            BatchRequest::issued(&registrar(&app)?.all_ca_requests().await?).ok_or_else(|| Failure::input(none))?
+        }
         "bindings" => BatchRequest::Bindings { files: inputs(&form)? },
         "suspend" => BatchRequest::Suspend { holders: Holders::List(list()?), reason: reasons::written(&form)? },
         "revoke" => BatchRequest::Revoke { holders: Holders::List(list()?), reason: reasons::written(&form)? },

@@ -10,7 +10,7 @@ use warifu_api::{CredentialEvent, Open, StatusAnswer};
 use warifu_desk::directory::{CredentialRef, HolderRow};
 use warifu_desk::person::{Ability, CredentialDetails, PersonRecord, Related};
 use warifu_desk::renewal::KeyNote;
-use warifu_pages::{Localize as _, notes};
+use warifu_pages::{Explain as _, Localize as _, notes};
 use warifu_pki::Certificate;
 use warifu_protocol::wire::CredentialState;
 use warifu_protocol::{AuthenticatorKind, CredentialChange, OpenSession, Origin};
@@ -34,6 +34,8 @@ pub(super) struct Holder {
     pub(super) sessions: Vec<OpenSession>,
     pub(super) trail: Markup,
     pub(super) status: Option<StatusAnswer>,
+    /// Her contact or the link to it, if there is a registrar.
+    pub(super) contact: Option<Markup>,
 }
 
 async fn holder(State(app): State<Arc<App>>, page: Page, Path(holder): Path<String>) -> Reply {
@@ -50,9 +52,22 @@ async fn holder(State(app): State<Arc<App>>, page: Page, Path(holder): Path<Stri
     let (credentials, desk) = (Vec::from_iter(earlier.chain([row.credential])), app.known_desk());
     let (related, sessions) =
         tokio::join!(Related::ask(&desk, &app.client, &row, &credentials), app.client.open_sessions(row.credential));
-    let holder =
-        Holder { row, details, related, sessions: sessions?, trail, status: health.ok().map(|health| health.status) };
+    let (contact, status) = (contact(&app, &page, &row).await, health.ok().map(|health| health.status));
+    let holder = Holder { row, details, related, sessions: sessions?, trail, status, contact };
     Ok(page.show(Tab::Holders, holder.row.name(), &view(&page, &holder)))
+}
+
+/// The registrar logs each reading of a contact, so it is asked only when the officer wants it.
+async fn contact(app: &App, page: &Page, row: &HolderRow) -> Option<Markup> {
+    let registrar = app.registrar.as_ref()?;
+    if page.query.text("contact").is_empty() {
+        return Some(html! { a href=(page.link("contact", "show")) { (page.t("連絡先を表示", "Show her contact")) } });
+    }
+    Some(match registrar.contact(row.credential).await {
+        Ok(Some(contact)) => plain(contact.as_str()),
+        Ok(None) => plain(page.t("登録されていません", "None is known")),
+        Err(error) => page.say(&error.text()),
+    })
 }
 
 pub(super) fn view(page: &Page, holder: &Holder) -> Markup {
@@ -63,6 +78,7 @@ pub(super) fn view(page: &Page, holder: &Holder) -> Markup {
         sessions,
         trail,
         status,
+        ..
     } = holder;
     // Whoever opens the page to resume her must read these first.
     let (stops, notes): (Vec<_>, Vec<_>) = keys.notes.iter().cloned().partition(|note| {
@@ -172,7 +188,7 @@ fn outdated_name(page: &Page, Holder { row, details, .. }: &Holder) -> Markup {
     banner(Tone::Warning, &plain(&text))
 }
 
-fn summary(page: &Page, Holder { row, details, .. }: &Holder) -> Markup {
+fn summary(page: &Page, Holder { row, details, contact, .. }: &Holder) -> Markup {
     let CredentialDetails { credential: view, origin: note, person: record, .. } = details;
     let certificate = match view.certificate.as_ref().map(|der| Certificate::parse(der.as_slice())) {
         None => html! { (page.t("未登録", "None")) },
@@ -201,7 +217,7 @@ fn summary(page: &Page, Holder { row, details, .. }: &Holder) -> Markup {
         @if let Some(kanji) = recorded.filter(|kanji| *kanji != row.name()) { div { (plain(kanji)) } }
         (row.subject.common_name()) @if let Some(kana) = &row.kana { div.quiet { (plain(kana)) } }
     };
-    facts([
+    let known = [
         (page.t("状態", "State"), words::state_badge(page.language, row.state)),
         (page.t("氏名", "Name"), name),
         (page.t("ID", "Identifier"), html! { (row.holder) }),
@@ -213,7 +229,8 @@ fn summary(page: &Page, Holder { row, details, .. }: &Holder) -> Markup {
         ),
         (page.t("シェアを持つノード", "Shares on nodes"), html! { (joined(&view.holders)) }),
         (page.t("クレデンシャル", "Credential"), html! { code { (row.credential) } }),
-    ])
+    ];
+    facts(known.into_iter().chain(contact.clone().map(|contact| (page.t("連絡先", "Contact"), contact))))
 }
 
 fn cards(page: &Page, Holder { row, details, .. }: &Holder) -> Markup {

@@ -14,7 +14,7 @@ use warifu_desk::directory::HolderRow;
 use warifu_desk::inbox::{Inbox, Item, is_whole_batch, orders_of};
 use warifu_desk::{Silent, StopWait};
 use warifu_pages::{Explain as _, Language, Localize as _, Text, notes, text};
-use warifu_protocol::{CredentialId, InboxState, Note, OfficerEntry, Reference, Sha256};
+use warifu_protocol::{CredentialId, InboxState, Name, Note, OfficerEntry, Reference, Sha256};
 
 use super::{application, review};
 use crate::app::App;
@@ -56,8 +56,8 @@ pub(super) fn rows<'a>(
         };
         vec![
             html! { a href={ "/inbox/" (first.batch) } { (page.say(&title(batch))) } div.quiet { (subject) } },
-            html! { (joined(&first.posted_by)) div.quiet { (time(first.posted_at)) } },
-            html! { @for officer in &lead.approved_by { div.whole { (officer) } } },
+            html! { (officers(page, &first.posted_by)) div.quiet { (time(first.posted_at)) } },
+            html! { @for officer in &lead.approved_by { div { (officers(page, [officer])) } } },
             html! { (state_badge(page, lead)) div.quiet { (awaited(page, lead)) } },
             html! { @if lead.state.is_open() { (time(lead.not_after)) } },
         ]
@@ -191,13 +191,13 @@ pub(super) fn batch_view(page: &Page, items: &[Item]) -> Markup {
     };
     let sites = page.t("拠点（ノードの変更に伴う再承認）", "The sites, because the nodes changed");
     let unsigned = badge(Tone::Bad, page.t("署名を確認できません", "No valid signature"));
-    let poster = html! { @if let Some(name) = &lead.posted_by { (name) } @else if lead.is_redraft { (sites) } @else { (unsigned) } " " span.quiet { (time(lead.posted_at)) } };
+    let poster = html! { @if let Some(name) = &lead.posted_by { (officers(page, [name])) } @else if lead.is_redraft { (sites) } @else { (unsigned) } " " span.quiet { (time(lead.posted_at)) } };
     let mut rows = vec![
         (page.t("状態", "State"), state),
         (page.t("起案者", "Posted by"), poster),
         (
             page.t("承認済み", "Approved by"),
-            html! { @if lead.approved_by.is_empty() { "–" } (joined(&lead.approved_by)) },
+            html! { @if lead.approved_by.is_empty() { "–" } (officers(page, &lead.approved_by)) },
         ),
         (page.t("期限", "Expires"), time(lead.not_after)),
         (page.t("参照番号", "Reference"), html! { code #reference { (Reference::of(lead.batch)) } }),
@@ -323,4 +323,9 @@ fn people(batch: &[Item]) -> usize {
 
 fn is_declinable(item: &Item, inbox: &Inbox, officer: &OfficerEntry) -> bool {
     item.state.is_open() && item.may_decline(&inbox.desk().cluster, officer)
+}
+
+/// Renders officers with the names that the roster has for them.
+fn officers<'a>(page: &Page, ids: impl IntoIterator<Item = &'a Name>) -> Markup {
+    plain(&joined(ids.into_iter().map(|id| page.cluster.names.officer_label(id))))
 }

@@ -19,7 +19,7 @@ use crate::failure::{Failure, Reply};
 use crate::offers::ApprovalOffer;
 use crate::page::{Page, Tab};
 use crate::posted_form::PostedForm;
-use crate::widgets::{Tone, badge, banner, lines, select, table};
+use crate::widgets::{Tone, badge, banner, lines, plain, select, table};
 use crate::words;
 
 pub(super) fn routes() -> Router<Arc<App>> {
@@ -66,7 +66,7 @@ async fn change(State(app): State<Arc<App>>, form: PostedForm) -> Reply {
 pub(super) fn view(page: &Page, cluster: &ClusterRecord) -> Markup {
     let rows = cluster.officers.iter().map(|officer| {
         vec![
-            html! { strong.whole { (officer.id) } @if *officer == page.officer { " " (badge(Tone::Info, page.t("あなた", "You"))) } },
+            html! { strong { (plain(&cluster.names.officer_label(&officer.id))) } @if *officer == page.officer { " " (badge(Tone::Info, page.t("あなた", "You"))) } },
             html! { span.whole { (words::role(page.language, officer.role)) } },
             html! { code { (officer.key) } },
             row_button(page, CommandClass::Roster, "/officers", ("remove", officer.id.as_str()), page.t("削除する", "Remove")),
@@ -107,5 +107,10 @@ pub(super) fn view(page: &Page, cluster: &ClusterRecord) -> Markup {
     }
 }
 
-const ROLES: [OfficerRole; 4] =
-    [OfficerRole::Operator, OfficerRole::SecurityOfficer, OfficerRole::Auditor, OfficerRole::Administrator];
+const ROLES: [OfficerRole; 5] = [
+    OfficerRole::Operator,
+    OfficerRole::SecurityOfficer,
+    OfficerRole::Auditor,
+    OfficerRole::Assessor,
+    OfficerRole::Administrator,
+];

@@ -285,7 +285,7 @@ fn nodes_table(page: &Page, cluster: &ClusterRecord, status: &StatusAnswer) -> M
         let (state, runbook) = node_state(report);
         let is_leader = report.status.as_ref().is_some_and(|status| status.leader == Some(report.node));
         vec![
-            html! { strong { (page.t("ノード ", "Node ")) (report.node) } @if is_leader { " " span.quiet { (page.t("リーダー", "leader")) } } },
+            html! { strong { (page.t("ノード ", "Node ")) (report.node) } @if let Some(site) = cluster.names.site(report.node) { " " (plain(&site.to_string())) } @if is_leader { " " span.quiet { (page.t("リーダー", "leader")) } } },
             badge(if runbook.is_some() { Tone::Bad } else { Tone::Good }, state.get(page.language)),
             html! { @if let Some(node) = cluster.node(report.node) { (plain(&node.address)) } },
             html! { @if let Some(micros) = report.latency_micros { (format!("{:.1} ms", micros as f64 / 1000.0)) } },

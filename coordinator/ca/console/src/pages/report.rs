@@ -51,7 +51,7 @@ async fn ask_for_period(State(app): State<Arc<App>>, page: Page) -> Reply {
                     }
                 }
             }
-            @if matches!(page.officer.role, OfficerRole::Auditor | OfficerRole::SecurityOfficer) { (attestation::upload_form(&page)) }
+            @if matches!(page.officer.role, OfficerRole::Auditor | OfficerRole::Assessor | OfficerRole::SecurityOfficer) { (attestation::upload_form(&page)) }
         }
     };
     Ok(show(&page, &content))

@@ -208,6 +208,7 @@ fn holder_of(rows: usize) -> Holder {
             person: PersonRecord::of(vec![person_page::history(row.clone())], NOW),
         },
         row,
+        contact: None,
         related: Related {
             open_orders: (0..rows.min(2)).map(item).collect(),
             similar: (1..rows.min(3)).map(self::row).collect(),

@@ -25,7 +25,7 @@ fn person(page: &Page, row: &Row) -> Markup {
     let choice = match row.target {
         Target::Application(id) => Some(("application", id)),
         Target::Batch(id) => Some(("batch", id)),
-        Target::Holder(..) | Target::Site(_) | Target::Roster => None,
+        Target::Holder(..) | Target::Site(_) | Target::Roster | Target::Notice => None,
     };
     let is_routine = row.is_routine_for(&page.officer.id);
     html! {
@@ -37,7 +37,7 @@ fn person(page: &Page, row: &Row) -> Markup {
         @if let Some((holder, _)) = &row.person {
             div.quiet {
                 // An applicant may have no page yet.
-                @if choice.is_some() { (holder) } @else { a href={ "/holders/" (encode(holder.as_str())) } { (holder) } }
+                @if choice.is_some() || row.target == Target::Notice { (holder) } @else { a href={ "/holders/" (encode(holder.as_str())) } { (holder) } }
             }
         }
     }
@@ -58,11 +58,13 @@ fn address(target: Target) -> String {
         Target::Batch(id) => format!("/inbox/{id}"),
         Target::Site(_) => "/overview".to_owned(),
         Target::Roster => "/officers".to_owned(),
+        Target::Notice => "/?topic=notice".to_owned(),
         Target::Holder(credential, step) => {
             let part = match step {
                 Step::Certificate => "?do=certificate",
                 Step::NextKey => "?do=next-key",
                 Step::Switch => "?do=switch",
+                Step::Installation => return "/batches/issued".to_owned(),
                 Step::Generation => "#keys",
                 Step::Revocation | Step::Hold => "#certificates",
                 Step::Destruction => "?do=destroy",

@@ -1,5 +1,8 @@
 //! The first step of a batch: a request becomes lines and orders.
 
+use std::collections::BTreeSet;
+
+use warifu_application::CaRequest;
 use warifu_pages::text;
 use warifu_protocol::{Blob, Name, Note};
 use warifu_threshold::rsa::KeySize;
@@ -45,6 +48,19 @@ pub enum BatchRequest {
 }
 
 impl BatchRequest {
+    /// Installs the certificates that the registrar has got from the CA, if there are any. They are checked like the
+    /// CA's files, so the registrar is not believed.
+    #[must_use]
+    pub fn issued(requests: &[CaRequest]) -> Option<Self> {
+        let (mut files, mut intermediates) = (Vec::new(), BTreeSet::new());
+        for (request, issued) in requests.iter().filter_map(|request| Some((request, request.to_install()?))) {
+            files.push(Input { name: request.holder.to_string(), bytes: issued.certificate.as_slice().to_vec() });
+            intermediates.extend(issued.intermediates.iter().cloned());
+        }
+        let intermediates = intermediates.into_iter().collect();
+        (!files.is_empty()).then_some(Self::Certificates { files, intermediates, change_licence: false })
+    }
+
     #[must_use]
     pub const fn is_stopping(&self) -> bool {
         matches!(self, Self::Suspend { .. } | Self::Revoke { .. })

@@ -5,7 +5,7 @@ use warifu_facts::applications::{Need, Obstacle, Pause, carries_out, orders_for}
 use warifu_pages::{Explain as _, Text, text};
 use warifu_pki::names_and_serial;
 use warifu_protocol::credential_history::Duty;
-use warifu_protocol::{ClusterRecord, CommandClass, InboxState, OfficerEntry, OfficerRole, OrderCommand, UnixMillis};
+use warifu_protocol::{ClusterRecord, CommandClass, InboxState, OfficerEntry, OrderCommand, UnixMillis};
 use warifu_report::facts::REVOCATION_MILLIS_MAX;
 
 use super::approvals;
@@ -251,6 +251,6 @@ fn check() -> Text {
 }
 
 pub(super) fn deciders(cluster: &ClusterRecord) -> Party {
-    Party::among(cluster, |officer| officer.role != OfficerRole::Auditor && !cluster.only_loads_crls(officer.role))
+    Party::among(cluster, |officer| !officer.role.only_reads() && !cluster.only_loads_crls(officer.role))
         .unwrap_or(Party::Unknown)
 }

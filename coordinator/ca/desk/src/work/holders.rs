@@ -58,7 +58,9 @@ pub(super) fn row(
     details.extend(leak.or_else(|| block.map(|block| block.text())).or_else(|| remark(duty, at, now)));
     details.extend(suspension.iter().flat_map(|reasons| KeyNote::of_stops(holder, reasons)).map(|note| note.text()));
     let by = match step {
-        Step::Certificate | Step::Switch => Party::approving(cluster, &[CommandClass::InstallCertificate]),
+        Step::Certificate | Step::Switch | Step::Installation => {
+            Party::approving(cluster, &[CommandClass::InstallCertificate])
+        }
         Step::NextKey => Party::approving(cluster, &[CommandClass::NextKey]),
         Step::Destruction if history.destroy_at.is_none() => Party::approving(cluster, &[CommandClass::Destroy]),
         Step::Destruction | Step::Generation | Step::Binding => Party::Nobody,

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use warifu_application::{Dossier, LicenceRow};
+use warifu_application::{CaRequest, Dossier, LicenceRow, UnsentNotice};
 use warifu_facts::applications::carries_out;
 use warifu_protocol::credential_history::{DueRow, Duty};
 use warifu_protocol::stop_reason::StopRecord;
@@ -12,7 +12,7 @@ use super::applications::{Case, deciders, may_be_step, unused_row};
 use super::count::Unread;
 use super::row::{Party, Row, Urgency};
 use super::topic::{Gap, Topic};
-use super::{approvals, holders, stops};
+use super::{approvals, holders, registrar, stops};
 use crate::directory::HolderRow;
 use crate::facts::Fact;
 use crate::inbox::Item;
@@ -49,6 +49,8 @@ pub(super) struct Sources {
     /// The reasons and marks of those who are suspended, or are owed a revocation.
     pub(super) reasons: BTreeMap<CredentialId, Fact<StopRecord>>,
     pub(super) withdrawn: Vec<LicenceRow>,
+    pub(super) ca_requests: Vec<CaRequest>,
+    pub(super) unsent: Vec<UnsentNotice>,
     /// The number of stops that each site may lack.
     pub(super) missed_stops: Vec<(NodeId, u64)>,
     pub(super) gaps: Vec<Gap>,
@@ -61,7 +63,9 @@ impl WorkList {
         rows.add_applications(&sources, cluster);
         rows.all.extend(sources.unused.iter().filter_map(unused_row));
         rows.add_approvals(&sources, cluster);
+        rows.add_ca_requests(&sources, cluster);
         rows.add_duties(&sources, cluster, now);
+        rows.all.extend(sources.unsent.iter().map(|notice| registrar::notice_row(notice, cluster)));
         rows.all.extend(sources.shortage);
         // A row that needs only a signature, or has no deadline, is for today.
         rows.all.sort_by_key(|row| {
@@ -134,6 +138,20 @@ impl Rows {
                 }
             }
             self.all.push(approvals::row(batch, &sources.names, cluster));
+        }
+    }
+
+    fn add_ca_requests(&mut self, sources: &Sources, cluster: &ClusterRecord) {
+        for request in &sources.ca_requests {
+            let Some(row) = registrar::request_row(request, cluster) else { continue };
+            if request.to_install().is_some() {
+                // An application or an order installs it already.
+                if self.meeting.contains_key(&(request.credential, Duty::NextKey)) {
+                    continue;
+                }
+                self.next_row_meets(request.credential, &[Duty::NextKey, Duty::CertificateEnd]);
+            }
+            self.all.push(row);
         }
     }
 

@@ -4,8 +4,8 @@
 //!
 //! # Security
 //! The sites sign the rows about holders. A coordinator can hide an order or a site that lacks a stop, and the
-//! registrar an application or a withdrawn licence. A row
-//! authorizes nothing: an approval batch verifies all that it offers to sign.
+//! registrar an application, a withdrawn licence or a failure of its own. A row authorizes nothing: an approval batch
+//! verifies all that it offers to sign.
 
 mod applications;
 mod approvals;
@@ -15,6 +15,7 @@ mod holders;
 mod list;
 mod officers;
 mod reader;
+mod registrar;
 mod row;
 mod stops;
 #[cfg(test)]

@@ -3,10 +3,12 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use futures::FutureExt as _;
 use futures::future::BoxFuture;
+use futures::{FutureExt as _, TryFutureExt as _};
 use warifu_api::retry::patiently;
-use warifu_application::{Dossier, DossierPage, Queue, RegistrarClient, RegistrarError, Stage, WithdrawnLicences};
+use warifu_application::{
+    CaRequest, Dossier, DossierPage, Queue, RegistrarClient, RegistrarError, Stage, UnsentNotice, WithdrawnLicences,
+};
 use warifu_client::clock::now;
 use warifu_facts::applications::{Rules, need, observe};
 use warifu_pages::{Explain, Text, text};
@@ -84,13 +86,15 @@ impl Extent {
 impl WorkList {
     /// Reads the list. It cannot fail: [`Self::gaps`] names what could not be read.
     pub async fn read(desk: &Desk, registrar: Option<&RegistrarClient>, extent: Extent) -> Self {
-        let (orders, dossiers, unused, pages, withdrawn, missed) = tokio::join!(
+        let (orders, dossiers, unused, pages, withdrawn, missed, requests, unsent) = tokio::join!(
             extent.ask(recent_orders(desk).boxed()),
             extent.ask(open_applications(registrar, extent).boxed()),
             extent.ask(unused_certificates(registrar, extent).boxed()),
             extent.ask(due_pages(desk, extent).boxed()),
             extent.ask(withdrawn_licences(registrar, extent).boxed()),
             extent.ask(missed_stops(desk, extent).boxed()),
+            extent.ask(ca_requests(registrar, extent).boxed()),
+            extent.ask(unsent_notices(registrar, extent).boxed()),
         );
         let mut sources = Sources::default();
         sources.take_duties(&extent.duties(), pages);
@@ -101,6 +105,8 @@ impl WorkList {
         sources.take_applications(dossiers);
         sources.take_unused(unused);
         sources.take_withdrawn(withdrawn);
+        sources.ca_requests = sources.rows_of(Topic::CaRequests, requests);
+        sources.unsent = sources.rows_of(Topic::Notices, unsent);
         match missed {
             Ok(missed) => sources.missed_stops = missed,
             Err(_) if sources.gaps.iter().any(|gap| matches!(gap, Gap::Sites(_))) => {}
@@ -149,6 +155,19 @@ impl Sources {
             }
             self.duties.extend(page.rows.into_iter().map(|row| (*duty, row)));
         }
+    }
+
+    /// Returns what the registrar has sent, and notes the gap if that is not all.
+    pub(super) fn rows_of<T>(&mut self, topic: Topic, read: Result<Part<T>, Text>) -> Vec<T> {
+        match read {
+            Ok((rows, next)) => {
+                self.gaps.extend(next.map(|next| Gap::More { topic, total: None, next: Some(Place::Queue(next)) }));
+                return rows;
+            }
+            Err(_) if self.gaps.iter().any(|gap| matches!(gap, Gap::Registrar(_))) => {}
+            Err(cause) => self.gaps.push(Gap::Unread(topic, cause)),
+        }
+        Vec::new()
     }
 
     pub(super) fn take_withdrawn(&mut self, found: Result<WithdrawnLicences, Text>) {
@@ -211,7 +230,7 @@ async fn open_applications(
 ) -> Result<Option<Queue>, RegistrarError> {
     let Some(registrar) = registrar else { return Ok(None) };
     Ok(Some(match extent {
-        Extent::Only(_, Some(Place::Queue(after))) => registrar.queue(after).await?,
+        Extent::Only(Topic::Applications, Some(Place::Queue(after))) => registrar.queue(after).await?,
         _ if extent.is_bounded() => registrar.queue(0).await?,
         _ => Queue { page: registrar.all(&Stage::OPEN).await?, ..Queue::default() },
     }))
@@ -235,6 +254,45 @@ async fn withdrawn_licences(
         return Ok(WithdrawnLicences::default());
     };
     registrar.withdrawn_licences().await
+}
+
+/// Rows from the registrar, and its place after which more follow.
+pub(super) type Part<T> = (Vec<T>, Option<i64>);
+
+async fn ca_requests(registrar: Option<&RegistrarClient>, extent: Extent) -> Result<Part<CaRequest>, RegistrarError> {
+    let Some(registrar) = registrar.filter(|_| extent.has(Topic::CaRequests)) else { return Ok(Part::default()) };
+    let page = |after| registrar.ca_requests(None, after).map_ok(|page| (page.requests, page.next));
+    read_pages(extent, Topic::CaRequests, page).await
+}
+
+async fn unsent_notices(
+    registrar: Option<&RegistrarClient>,
+    extent: Extent,
+) -> Result<Part<UnsentNotice>, RegistrarError> {
+    let Some(registrar) = registrar.filter(|_| extent.has(Topic::Notices)) else { return Ok(Part::default()) };
+    let page = |after| registrar.unsent_notices(after).map_ok(|page| (page.notices, page.next));
+    read_pages(extent, Topic::Notices, page).await
+}
+
+/// Reads one page for a bounded list, and otherwise all.
+async fn read_pages<T, F: Future<Output = Result<Part<T>, RegistrarError>>>(
+    extent: Extent,
+    topic: Topic,
+    page: impl Fn(i64) -> F,
+) -> Result<Part<T>, RegistrarError> {
+    let mut after = match extent {
+        Extent::Only(only, Some(Place::Queue(after))) if only == topic => after,
+        _ => 0,
+    };
+    let mut all = Vec::new();
+    loop {
+        let (rows, next) = page(after).await?;
+        all.extend(rows);
+        match next {
+            Some(next) if next > after && !extent.is_bounded() => after = next,
+            _ => return Ok((all, next)),
+        }
+    }
 }
 
 async fn missed_stops(desk: &Desk, extent: Extent) -> Result<Vec<(NodeId, u64)>, OrderError> {

@@ -46,6 +46,7 @@ pub enum Target {
     Holder(CredentialId, Step),
     Site(NodeId),
     Roster,
+    Notice,
 }
 
 /// The part of a holder's affairs that a row is about.
@@ -55,6 +56,8 @@ pub enum Step {
     Certificate,
     NextKey,
     Switch,
+    /// An officer installs the certificates that the registrar has got from the CA.
+    Installation,
     Revocation,
     Destruction,
     Card,

@@ -14,6 +14,10 @@ pub enum Topic {
     Officers,
     Applications,
     Approvals,
+    /// Certificates and revocations that the registrar asks of the CA without an application.
+    CaRequests,
+    /// Notices that the registrar could not send.
+    Notices,
     Holders(Duty),
 }
 
@@ -24,6 +28,8 @@ const TOPICS: &[(Topic, &str, &str, &str)] = &[
     (Topic::Officers, "officer", "不足している担当者", "Officers to add"),
     (Topic::Applications, "application", "申請", "Applications"),
     (Topic::Approvals, "approval", "承認", "Approvals"),
+    (Topic::CaRequests, "ca-request", "認証局への依頼", "Requests to the CA"),
+    (Topic::Notices, "notice", "送れなかった通知", "Unsent notices"),
     (Topic::Holders(Duty::Revocation), "revocation", "失効が必要な証明書", "Certificates to revoke"),
     (Topic::Holders(Duty::FirstCertificate), "first-certificate", "最初の証明書", "First certificates"),
     (Topic::Holders(Duty::NextKey), "next-key", "鍵の更新", "Changes of key"),
@@ -65,6 +71,8 @@ pub enum Place {
 pub enum Gap {
     NoRegistrar,
     Registrar(Text),
+    /// The registrar's requests to the CA, or its unsent notices, are unknown.
+    Unread(Topic, Text),
     Inbox(Text),
     /// The next steps of decided applications are unknown.
     Steps(Text),
@@ -105,6 +113,10 @@ impl Gap {
                     "登録局にある申請の行が欠けている可能性があります。{ja}",
                     "The registrar's applications may be missing: {en}"
                 )
+            }
+            Self::Unread(topic, Text { ja: cause_ja, en: cause }) => {
+                let Text { ja, en } = topic.title();
+                text!("{ja}の行が欠けている可能性があります。{cause_ja}", "{en} may be missing: {cause}")
             }
             Self::Inbox(Text { ja, en }) => {
                 text!("承認の行が欠けている可能性があります。{ja}", "Approvals may be missing: {en}")

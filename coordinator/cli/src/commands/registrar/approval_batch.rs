@@ -130,7 +130,7 @@ impl ApprovalBatchArgs {
             match target {
                 Target::Application(id) => choice.applications.extend([id]),
                 Target::Batch(id) => choice.batches.extend([id]),
-                Target::Holder(..) | Target::Site(_) | Target::Roster => {}
+                Target::Holder(..) | Target::Site(_) | Target::Roster | Target::Notice => {}
             }
         }
         Ok(choice)
@@ -159,7 +159,7 @@ fn is_named(target: Target, text: &str) -> bool {
     match target {
         Target::Application(id) => ReceiptNumber::parse(text) == Some(ReceiptNumber::of(id)) || id.to_string() == text,
         Target::Batch(id) => text.parse::<Reference>().is_ok_and(|reference| reference.matches(id)),
-        Target::Holder(..) | Target::Site(_) | Target::Roster => false,
+        Target::Holder(..) | Target::Site(_) | Target::Roster | Target::Notice => false,
     }
 }
 

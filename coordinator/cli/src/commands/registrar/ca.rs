@@ -1,11 +1,10 @@
 //! The commands about next keys and revocations that the registrar passes to the CA.
 
-use std::collections::BTreeSet;
 use std::path::PathBuf;
 
 use warifu_application::{REVOCATION_BYTES_MAX, RegistrarClient, Revocation, SignedRevocation};
 use warifu_client::files;
-use warifu_desk::batch::{BatchRequest, Input, Report};
+use warifu_desk::batch::{BatchRequest, Report};
 
 use crate::args::{BatchArgs, OrderArgs, RegistrarArgs, RosterPinArg};
 use crate::console::{Console, table};
@@ -51,20 +50,12 @@ pub(super) async fn list(registrar: &RegistrarClient, console: Console) -> Resul
     Ok(())
 }
 
-/// The certificates are checked like files from the CA, so the registrar is not believed.
 pub(super) async fn install(args: &InstallArgs, console: Console) -> Result<(), CommandError> {
     let requests = args.registrar.client(&args.order.connection)?.all_ca_requests().await?;
-    let (mut files, mut intermediates) = (Vec::new(), BTreeSet::new());
-    for (request, issued) in requests.iter().filter_map(|request| Some((request, request.to_install()?))) {
-        files.push(Input { name: request.holder.to_string(), bytes: issued.certificate.as_slice().to_vec() });
-        intermediates.extend(issued.intermediates.iter().cloned());
-    }
-    if files.is_empty() {
+    let Some(request) = BatchRequest::issued(&requests) else {
         console.data(&Report::of(Vec::new()), || "the registrar has no certificate to install".to_owned());
         return Ok(());
-    }
-    let intermediates = intermediates.into_iter().collect();
-    let request = BatchRequest::Certificates { files, intermediates, change_licence: false };
+    };
     args.batch.run(request, &args.order, console).await
 }
 

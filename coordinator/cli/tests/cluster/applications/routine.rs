@@ -26,6 +26,13 @@ impl Office {
         content.lines().filter(|line| line.contains(text)).count()
     }
 
+    /// Returns what is owed in the rows of one kind.
+    fn owed(&self, kind: &str) -> anyhow::Result<Vec<String>> {
+        let list = self.json("work")?;
+        let rows = list["rows"].as_array().into_iter().flatten().filter(|row| row["kind"] == kind);
+        rows.map(|row| text(row, "owed")).collect()
+    }
+
     /// Waits for a request to the CA. A start makes the registrar try everything at once.
     async fn request(&mut self, what: &str, is_wanted: fn(&CaRequest) -> bool) -> anyhow::Result<CaRequest> {
         self.crash().await?;
@@ -117,6 +124,7 @@ async fn she_is_reminded_once_though_the_mail_fails_at_first() -> anyhow::Result
     fs::create_dir(&mailbox)?;
     office.turn_notices_on().await?;
     until("both have failed", async || Ok(office.desk.unsent_notices(0).await?.total == 2)).await?;
+    ensure_eq!(office.owed("notice")?, ["Pass on a notice that was not sent"; 2]);
     fs::remove_dir(&mailbox)?;
     until("both are sent", async || Ok(office.desk.unsent_notices(0).await?.total == 0)).await?;
     office.run.cluster.order(OrderCommand::Suspend { credential }, None).await?;
@@ -146,6 +154,7 @@ async fn a_revocation_by_two_operators_reaches_the_ca_once_and_is_a_doubt_later(
     let is_down =
         |one: &CaRequest| matches!(&one.problem, Some(CaProblem::Failed(text)) if text.contains("`sh` failed"));
     office.request("the CA is down", is_down).await?;
+    ensure_eq!(office.owed("ca-request")?, ["Look into the revocation that has not reached the CA"]);
     fs::remove_file(&down)?;
     let sent =
         office.request("it is sent", |one| matches!(one.task, CaTask::Revocation { sent_at: Some(_), .. })).await?;
@@ -193,6 +202,8 @@ async fn a_next_key_without_an_application_is_certified_once_and_only_as_herself
     for _ in 0..2 {
         office.request("it is issued", |one| one.to_install().is_some()).await?;
     }
+    ensure_eq!(office.owed("ca-request")?, ["Install the issued certificate"]);
+    ensure!(office.owed("next-key")?.is_empty(), "one piece of work has one row");
     office.json("registrar install +0")?;
     office.requests_are_closed().await?;
     ensure_eq!(office.lines("certified", "run"), 1);
