@@ -57,7 +57,7 @@ pub(super) fn rows<'a>(
         vec![
             html! { a href={ "/inbox/" (first.batch) } { (page.say(&title(batch))) } div.quiet { (subject) } },
             html! { (officers(page, &first.posted_by)) div.quiet { (time(first.posted_at)) } },
-            html! { @for officer in &lead.approved_by { div { (officers(page, [officer])) } } },
+            html! { @for officer in &lead.approved_by { div.name { (officers(page, [officer])) } } },
             html! { (state_badge(page, lead)) div.quiet { (awaited(page, lead)) } },
             html! { @if lead.state.is_open() { (time(lead.not_after)) } },
         ]
