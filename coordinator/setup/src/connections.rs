@@ -76,8 +76,9 @@ impl Setup {
         }
     }
 
-    /// Applications hold personal data, which the unattended machine that loads CRLs must not read.
+    /// Applications hold personal data, which neither an outside assessor nor the machine that loads CRLs may read.
     pub(crate) fn decides_applications(&self, client: &Name, role: ClientRole) -> bool {
-        role == ClientRole::Ca && self.officers.get(client) != Some(&OfficerRole::Administrator)
+        role == ClientRole::Ca
+            && !matches!(self.officers.get(client), Some(OfficerRole::Administrator | OfficerRole::Assessor))
     }
 }

@@ -47,9 +47,9 @@ fn nobody_in_a_strict_set_up_handles_a_pin_an_anchor_or_a_roster() {
 #[test]
 fn only_desks_reach_registrar() {
     let file = EXAMPLE.replacen("#registrar", "registrar", 1);
-    let organiser = Organiser::signed(&file);
+    let organiser = Organiser::signed(&file.replacen("op-3 = \"operator\"", "op-3 = \"assessor\"", 1));
     let config = Config::from_toml(&organiser.read("out/coordinator-1/coordinator.toml")).expect("a configuration");
-    for (officer, is_desk) in [("so-1", true), ("crl-loader", false)] {
+    for (officer, is_desk) in [("so-1", true), ("crl-loader", false), ("op-3", false)] {
         let spki = client_key(&organiser.path(format!("out/entries/{officer}.tls.pem"))).expect("a certificate");
         assert!(config.clients.iter().any(|client| (client.spki, client.role) == (spki, ClientRole::Ca)), "{officer}");
         assert_eq!(organiser.read("out/registrar-clients.toml").contains(&spki.to_string()), is_desk);
