@@ -88,7 +88,10 @@ impl Findings {
     /// Judges what is still owed by its deadlines. A person attests what is due, and what is overdue fails.
     pub(super) fn deadlines(&mut self, facts: &Facts, Text { ja, en }: &Text, all: impl Iterator<Item = UnixMillis>) {
         let (overdue, due): (Vec<_>, Vec<_>) = all.partition(|deadline| *deadline <= facts.prepared_at);
-        if let Some(first) = overdue.iter().copied().min().map(japan_time) {
+        // The exact time would tie a report without names to one entry of the public CRL.
+        let shown =
+            |at: UnixMillis| if facts.is_without_names() { at.format_in_japan("%Y-%m-%d") } else { japan_time(at) };
+        if let Some(first) = overdue.iter().copied().min().map(shown) {
             let count = Number::of(&overdue);
             // What seems to be missing may be in a log or CRL that was not read.
             let is_certain = facts.has_every_log() && facts.crls.is_some();
@@ -100,7 +103,7 @@ impl Findings {
                 ),
             );
         }
-        if let Some(first) = due.iter().copied().min().map(japan_time) {
+        if let Some(first) = due.iter().copied().min().map(shown) {
             let count = Number::of(&due);
             self.attest(text!(
                 "期限内の{ja} {count} 件は、手続中である（最も早い期限は {first}）。",

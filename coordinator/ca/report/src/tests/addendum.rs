@@ -102,6 +102,7 @@ fn form_without_names_has_nothing_that_identifies_a_holder() {
     }
     secrets.extend([switch.handle.to_string(), switch.key.to_string(), format!("serial numbers {}", owed.serial)]);
     secrets.extend([THEN, owed.not_after].iter().flat_map(|at| [japan_time(*at), at.0.to_string()]));
+    secrets.push(japan_time(owed.due.expect("a deadline")));
     more(&mut facts).scope.without_names = true;
     let nameless = fully_signed(facts);
     let (with, without) = (files(&named), files(&nameless));
