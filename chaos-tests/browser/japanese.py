@@ -119,7 +119,7 @@ class Guide(Week):
         self.browser.press("次の鍵で更新する")
         self.review()
         self.approve(DOCTOR, "operator-2")
-        self.await_row("operator-1", "次の鍵への切り替え")
+        self.await_row("operator-1", "次の鍵のバックアップ")
         self.play("back-up")
         self.await_row("operator-1", "届いた証明書の登録")
         self.go("届いた証明書の登録")

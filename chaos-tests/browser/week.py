@@ -31,6 +31,8 @@ KEY_SECONDS = 1200
 class Week:
     """A trial cluster with its consoles, and a browser."""
 
+    sites = 5
+
     def __init__(self, warifu: str, work: Path, out: Path, stack: contextlib.ExitStack) -> None:
         self.warifu, self.work, self.out, self.stack = warifu, work, out, stack
         self.cluster = work / "cluster"
@@ -38,7 +40,7 @@ class Week:
         self.consoles: dict[str, str] = {}
         self.browser = stack.enter_context(contextlib.closing(Chromium(work)))
         self.album = Album(self.browser, out)
-        printed = self.start("quickstart", "--keep", "--dir", str(self.cluster))
+        printed = self.start("quickstart", "--keep", "--nodes", str(self.sites), "--dir", str(self.cluster))
         self.passphrase = (self.cluster / "officers/passphrase").read_text()
         api = re.findall(r"coordinator +(https://\S+)", printed)[0]
         clients = self.cluster / "clients"

@@ -20,6 +20,7 @@ use warifu_core::registry::Registry as _;
 use warifu_desk::credential::{bind_command, with_notice};
 use warifu_pki::{CertificateKey, CertificateSerial, assemble_csr, render_csr};
 use warifu_protocol::canonical::sha256;
+use warifu_protocol::clients::{ClientAction, ClientChange, OrderedRole};
 use warifu_protocol::directory::{Annotation, Naming};
 use warifu_protocol::handover::{HandoverAction, HandoverStatement, SignedHandover};
 use warifu_protocol::stop_reason::{CredentialStop, LeakedKey, OrderedReason};
@@ -213,6 +214,15 @@ fn equip(trial: &mut Trial) -> anyhow::Result<TerminalKey> {
         trial.order(OrderCommand::EnrolTerminal { terminal, facility: CLINIC.parse()?, key: desk.public() })?;
     }
     trial.order(OrderCommand::RetireTerminal { terminal: old })?;
+    let (role, facilities) = (OrderedRole::Platform, vec![CLINIC.parse()?]);
+    for action in [
+        ClientAction::Admit { role, key: [0x5b; 32].into(), facilities: Vec::new() },
+        ClientAction::AddFacilities { facilities: facilities.clone() },
+        ClientAction::WithdrawFacilities { facilities },
+        ClientAction::Remove { role },
+    ] {
+        trial.order(OrderCommand::ChangeClient(ClientChange { client: "ehr".parse()?, action }))?;
+    }
     trial.order(OrderCommand::EnrolFacility { facility: "closed".parse()? })?;
     trial.order(OrderCommand::EndFacility { facility: "closed".parse()? })?;
     Ok(desk)

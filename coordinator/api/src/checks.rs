@@ -1,9 +1,10 @@
-//! The checks that a terminal makes before it asks for a PIN or relies on a prescription.
+//! A terminal's request to be enrolled, and its checks before it asks for a PIN or relies on a prescription.
 
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
+use warifu_protocol::UnixMillis;
+use warifu_protocol::clients::TerminalShown;
 use warifu_protocol::wire::SignerRevocation;
-use warifu_protocol::{Name, PublicKey, TerminalId, UnixMillis};
 
 /// Terminals to check.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, ToSchema)]
@@ -13,16 +14,18 @@ pub struct TerminalsBody {
     pub terminals: Vec<TerminalShown>,
 }
 
-/// A terminal as its own settings describe it.
+/// A terminal's request to be enrolled waits for an officer.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, ToSchema)]
-#[serde(deny_unknown_fields)]
-pub struct TerminalShown {
-    /// Its facility.
-    pub facility: Name,
-    /// Its identifier.
-    pub terminal: TerminalId,
-    /// Its public key.
-    pub key: PublicKey,
+pub struct TerminalRequested {
+    /// The number of nodes that keep it, until they restart.
+    pub nodes: u8,
+}
+
+/// The terminals of one facility that have asked to be enrolled. Only the code that a terminal shows vouches for one.
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, ToSchema)]
+pub struct TerminalRequests {
+    /// Each request once.
+    pub terminals: Vec<TerminalShown>,
 }
 
 /// The result of checking terminals.

@@ -35,7 +35,7 @@ mod version;
 mod views;
 
 pub use audit::{AuditAnswers, AuditBody, AuditFailure};
-pub use checks::{CardAnswer, SignersAnswer, TerminalShown, TerminalsAnswer, TerminalsBody};
+pub use checks::{CardAnswer, SignersAnswer, TerminalRequested, TerminalRequests, TerminalsAnswer, TerminalsBody};
 pub use client::{ApiClient, ApiClientConfig, ApiError, Proxy, ProxyError, describe_failure, retry};
 pub use crls::{
     ActiveCrl, CrlDetailsAnswer, CrlDetailsQuery, CrlPieceAnswer, RefusedCrl, RevocationsAnswer, RevocationsBody,
@@ -55,3 +55,4 @@ pub use suites::SuiteReport;
 pub use tls_key::read_tls_key;
 pub use version::{API_VERSION, API_VERSION_HEADER};
 pub use views::{AuthenticatorView, CredentialEvent, CredentialView, PendingView};
+pub use warifu_protocol::clients::TerminalShown;

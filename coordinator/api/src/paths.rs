@@ -21,6 +21,12 @@ pub const ORDERS: &str = "/v1/orders";
 pub const INBOX: &str = "/v1/inbox";
 /// `POST` an `InboxQuery` (ca): a page of the inbox.
 pub const INBOX_LOOKUP: &str = "/v1/inbox/lookup";
+/// `POST` an `OutlineQuery` (ca): the orders of the inbox that a page of the work list needs.
+pub const INBOX_OUTLINE: &str = "/v1/inbox/outline";
+/// `POST` [`TerminalShown`](crate::TerminalShown) (platform): asks for a terminal to be enrolled.
+pub const TERMINAL_REQUESTS: &str = "/v1/terminal-requests";
+/// `GET` (ca): the terminals of a facility that have asked to be enrolled.
+pub const TERMINAL_REQUESTS_OF: &str = "/v1/terminal-requests/{facility}";
 /// `POST` DER (ca): the CRL that an applied order announced.
 pub const CRL: &str = "/v1/crls/{order}";
 /// `POST` DER (ca): a piece, numbered from 0, of the set of CRLs that an applied order announced; may be repeated.

@@ -13,6 +13,7 @@ use crate::commands::anchors::{self, AnchorsCommand};
 use crate::commands::apply::{self, ApplyArgs};
 use crate::commands::audit::{self, AuditCommand};
 use crate::commands::card::{self, CardCommand};
+use crate::commands::client::{self, ClientCommand};
 use crate::commands::completions::{self, CompletionsArgs};
 use crate::commands::console::{self, ConsoleArgs};
 use crate::commands::credential::{self, CredentialCommand};
@@ -101,6 +102,8 @@ enum Command {
     Anchors(Group<AnchorsCommand>),
     /// Enrol clinics and pharmacies
     Facility(Group<FacilityCommand>),
+    /// Admit and remove platforms, portals and desks
+    Client(Group<ClientCommand>),
     /// Upload, fetch and list certificate revocation lists (CRLs)
     Crl(Group<CrlCommand>),
     /// List and close holders' sessions as an officer
@@ -264,6 +267,7 @@ fn run_command(command: Command) -> Result<Exit, CommandError> {
             Command::Roster(group) => roster::run(group.command, Console::new(group.json)).await?,
             Command::Policy(group) => policy::run(group.command, Console::new(group.json)).await?,
             Command::Anchors(group) => anchors::run(group.command, Console::new(group.json)).await?,
+            Command::Client(group) => Box::pin(client::run(group.command, Console::new(group.json))).await?,
             Command::Facility(group) => facility::run(group.command, Console::new(group.json)).await?,
             Command::Crl(group) => crl::run(group.command, Console::new(group.json)).await?,
             Command::Session(group) => session::run(group.command, Console::new(group.json)).await?,

@@ -7,7 +7,7 @@ const GROUPS: [(&str, &[&str]); 6] = [
     ("Commands for holders, clinics and pharmacies", &["apply", "card", "terminal", "gateway", "verify"]),
     (
         "Commands for the CA's desk",
-        &["console", "work", "officer", "credential", "registrar", "facility", "session", "crl"],
+        &["console", "work", "officer", "credential", "registrar", "facility", "client", "session", "crl"],
     ),
     (
         "Commands for security officers and site administrators",

@@ -40,7 +40,7 @@ pub struct Config {
     /// The plain HTTP listener for `/metrics`, `/healthz` and `/readyz`. Use an address that only the operator's
     /// network can reach.
     pub metrics: SocketAddr,
-    /// The clients that may connect. Any other client is refused in the TLS handshake.
+    /// The clients that may connect, beside those that orders admit. Any other client is refused in the TLS handshake.
     #[serde(default)]
     pub clients: Vec<ClientEntry>,
     /// The OCSP responders for the pinned CAs of cards that go by OCSP. Default: none.

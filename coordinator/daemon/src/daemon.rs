@@ -169,6 +169,7 @@ pub async fn start(
     tasks.spawn(background.clone().run_until_cancelled_owned(Arc::clone(&roster).keep(Arc::clone(&nodes))));
     let app = Arc::new(App::new(nodes, roster, stops, clients, responders, &config.limits));
     tasks.spawn(background.clone().run_until_cancelled_owned(Arc::clone(&app.ocsp).keep(config.limits.ocsp_pause)));
+    tasks.spawn(background.clone().run_until_cancelled_owned(Arc::clone(&app).follow_clients()));
     app.nodes.metrics.set_config_bytes(config.file_bytes);
     app.set_https_chain(chain);
     tasks.spawn(background.clone().run_until_cancelled_owned(Arc::clone(&app).log_readiness()));
@@ -209,7 +210,7 @@ impl Running {
         Ok(())
     }
 
-    /// Replaces the clients. One that is no longer listed is refused from its next request on.
+    /// Replaces the clients of the configuration. One that nothing admits any more is refused from its next request on.
     pub fn replace_clients(&self, entries: &[ClientEntry]) {
         self.app.clients.replace(entries);
     }

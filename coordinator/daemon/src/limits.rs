@@ -197,6 +197,10 @@ pub const OCSP_LIST_DEADLINE: Duration = Duration::from_secs(60);
 
 /// Interval between checks for orders that changed the cluster.
 pub const ROSTER_EVERY: Duration = Duration::from_secs(2);
+/// Interval between checks for orders about clients.
+pub const CLIENTS_EVERY: Duration = Duration::from_secs(2);
+/// The same after a start, while the coordinator waits for them to be ready.
+pub const FIRST_CLIENTS_EVERY: Duration = Duration::from_millis(250);
 /// Interval between reads of the consents while a replacement lacks them, as it does in a legacy cluster's roster file.
 pub const MISSING_CONSENTS_EVERY: Duration = Duration::from_secs(60);
 /// Platforms' queries of facts that are at the nodes at once. After a change of the roster every agent sends one, and

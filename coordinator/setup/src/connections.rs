@@ -19,7 +19,7 @@ pub(crate) fn newest_pin(document: &GenesisDocument) -> Option<Sha256> {
 }
 
 /// Returns a person's connection file. It names the coordinators only to somebody who has a client certificate.
-pub(crate) fn of_person(setup: &Setup, person: &Person<'_>, pin: Option<Sha256>) -> String {
+pub(crate) fn of_person(setup: &Setup, person: &Person<'_>, registrar_ca: Option<&str>, pin: Option<Sha256>) -> String {
     let name = &person.name;
     let is_officer = matches!(person.duty, Duty::Officer(_));
     let mut lines = vec![
@@ -41,6 +41,7 @@ pub(crate) fn of_person(setup: &Setup, person: &Person<'_>, pin: Option<Sha256>)
         ]);
         let registrar = setup.registrar.as_ref().filter(|_| setup.decides_applications(name, role));
         lines.extend(registrar.map(|address| format!("registrar = \"https://{address}\"")));
+        lines.extend(registrar.and(registrar_ca).map(|file| format!("registrar_ca = \"{file}\"")));
     }
     lines.join("\n") + "\n"
 }
@@ -60,6 +61,8 @@ impl Setup {
     pub(crate) const fn client_role(&self, person: &Person<'_>) -> Option<ClientRole> {
         match person.duty {
             Duty::Client(client) => Some(client.role),
+            // She attests a file, and must not read the directory of holders.
+            Duty::Officer(OfficerRole::Assessor) => None,
             // An auditor's console reads the inbox too.
             Duty::Officer(_) if !self.is_legacy => Some(ClientRole::Ca),
             Duty::Officer(_) | Duty::Site(..) | Duty::Coordinator(_) => None,
@@ -76,9 +79,8 @@ impl Setup {
         }
     }
 
-    /// Applications hold personal data, which neither an outside assessor nor the machine that loads CRLs may read.
+    /// Applications hold personal data, which the machine that loads CRLs may not read.
     pub(crate) fn decides_applications(&self, client: &Name, role: ClientRole) -> bool {
-        role == ClientRole::Ca
-            && !matches!(self.officers.get(client), Some(OfficerRole::Administrator | OfficerRole::Assessor))
+        role == ClientRole::Ca && self.officers.get(client) != Some(&OfficerRole::Administrator)
     }
 }

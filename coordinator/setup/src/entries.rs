@@ -6,11 +6,11 @@ use std::path::{Path, PathBuf};
 
 use serde::de::DeserializeOwned;
 use warifu_client::error::chain;
-use warifu_client::files::{self, FileError};
+use warifu_client::files;
 use warifu_coordinator::config::{ClientEntry, ClientRole};
+use warifu_desk::clients::client_key;
 use warifu_protocol::canonical::sha256;
 use warifu_protocol::packet::PUBLIC_KEY_BYTES;
-use warifu_protocol::transport::spki_hash;
 use warifu_protocol::{Blob, CoordinatorEntry, Name, NodeEntry, OfficerEntry, PublicKey, SpkiHash};
 
 use crate::address::Address;
@@ -27,6 +27,8 @@ pub(crate) struct Entries {
     pub(crate) clients: Vec<ClientEntry>,
     /// The CAs that verify the coordinators, as PEM.
     pub(crate) https_ca: Option<String>,
+    /// The CAs in the registrar's reply. They are kept apart, so that no coordinator can pose as the registrar.
+    pub(crate) registrar_ca: Option<String>,
     /// The entries that have not come back, relative to the output directory.
     pub(crate) missing: Vec<PathBuf>,
 }
@@ -213,18 +215,6 @@ fn parse<T: DeserializeOwned>(text: &str) -> Result<T, String> {
         return Err("it is empty, or it is not text".to_owned());
     }
     toml::from_str(text).map_err(|error| format!("it is damaged, or it is another kind of file ({})", error.message()))
-}
-
-/// Returns the hash by which coordinators know the client whose certificate is in this file.
-///
-/// # Errors
-/// [`FileError`] if the file holds no certificate, or several: a CA's certificate must not be taken for the client's.
-pub fn client_key(file: &Path) -> Result<SpkiHash, FileError> {
-    let [certificate] = <[Vec<u8>; 1]>::try_from(files::read_certificates_der(file)?).map_err(|all| {
-        let reason = format!("it has {} certificates, and must have only the client's own", all.len());
-        files::malformed(file, "certificate", &reason)
-    })?;
-    spki_hash(&certificate.into()).map_err(|_| files::malformed(file, "certificate", "it is damaged or too large"))
 }
 
 /// The largest entry. A node's has about 2 KiB, and a certificate has under 10 KiB.

@@ -28,7 +28,6 @@ mod tests;
 
 pub use address::Address;
 pub use configs::{CoordinatorConfig, CoordinatorFiles, Layout};
-pub use entries::client_key;
 pub use error::{InvitationError, SetupError};
 pub use file::{Client, EXAMPLE, Machine, Mode, Setup, TRIAL_EXAMPLE};
 pub use https::HttpsFiles;
@@ -39,3 +38,4 @@ pub use responder::ResponderEntry;
 pub use run::{Report, SETUP_FILE, Stage, invite, run};
 pub use services::CRLS;
 pub use warifu_coordinator::config::{ClientEntry, ClientRole};
+pub use warifu_desk::clients::client_key;

@@ -15,6 +15,7 @@ pub(crate) const ENTRIES: &str = "entries";
 pub const GENESIS_FILE: &str = "genesis.toml";
 /// The CAs that verify the coordinators.
 pub(crate) const HTTPS_CA_FILE: &str = "https-ca.pem";
+pub(crate) const REGISTRAR_CA_FILE: &str = "registrar-ca.pem";
 /// The name of the client that is the registrar.
 const REGISTRAR: &str = "registrar";
 

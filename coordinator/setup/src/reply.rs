@@ -175,7 +175,7 @@ impl Answers {
             let path = directory.join(person.entry());
             if path.exists() {
                 entries::read_public(&path, person.name.as_str())?;
-                entries::client_key(&path)?;
+                crate::client_key(&path)?;
                 let client_certificate = files::read_certificates_der(&path)?.pop().map(Blob);
                 let keys = PublicKeys { client_certificate, ..PublicKeys::default() };
                 answers.add(path.display().to_string(), Reply::new(invitation, person.name, keys))?;
@@ -239,8 +239,10 @@ impl Answers {
                 let facilities = setup.clients.get(&party).map(|client| client.facilities.clone()).unwrap_or_default();
                 entries.clients.push(ClientEntry { name: party, role, spki, facilities });
             }
+            let is_registrar = setup.registrar_of(person).is_some();
+            let issuers = if is_registrar { &mut entries.registrar_ca } else { &mut entries.https_ca };
             for issuer in &reply.keys.https_issuers {
-                entries.https_ca.get_or_insert_default().push_str(&certificate_pem(issuer));
+                issuers.get_or_insert_default().push_str(&certificate_pem(issuer));
             }
         }
         Ok(entries)

@@ -72,13 +72,18 @@ directory = "{state}ca"
 }
 
 /// Returns the configuration of an agent at one of a platform's facilities.
-pub(crate) fn agent(setup: &Setup, person: &Person<'_>, facility: &Name) -> (PathBuf, String) {
+pub(crate) fn agent(
+    setup: &Setup,
+    person: &Person<'_>,
+    registrar_ca: Option<&str>,
+    facility: &Name,
+) -> (PathBuf, String) {
     let (urls, [certificate, key]) = (setup.urls(), setup.client_files(person));
     let mut config = format!(
         r#"# The sample deploy/config/agent.toml describes every setting.
 
 facility = "{facility}"
-# Each machine generates this key with `warifu terminal new-key`, and the CA's desk enrols it.
+# Each machine generates this key with `warifu terminal new-key`, and asks to be enrolled with `warifu terminal request`.
 terminal_key = "terminal-{facility}.key"
 state = "state-{facility}"
 genesis = "{GENESIS_FILE}"
@@ -94,7 +99,8 @@ key = "{key}"
 "#
     );
     if let Some(address) = &setup.registrar {
-        config += &format!("\n[registrar]\nurl = \"https://{address}\"\nca = \"{HTTPS_CA_FILE}\"\n");
+        let ca = registrar_ca.unwrap_or(HTTPS_CA_FILE);
+        config += &format!("\n[registrar]\nurl = \"https://{address}\"\nca = \"{ca}\"\n");
     }
     (format!("agent-{facility}.toml").into(), config)
 }

@@ -326,7 +326,7 @@ fn the_optional_lines_of_the_sample_are_valid_in_a_file_saved_on_windows() {
     let lines =
         EXAMPLE.lines().map(|line| line.strip_prefix('#').filter(|rest| !rest.starts_with(' ')).unwrap_or(line));
     organiser.write("setup.toml", format!("\u{feff}{}", lines.collect::<Vec<_>>().join("\r\n")));
-    assert_eq!(organiser.run().expect("a valid file").missing_entries.len(), 29);
+    assert_eq!(organiser.run().expect("a valid file").missing_entries.len(), 28);
 }
 
 #[test]

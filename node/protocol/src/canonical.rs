@@ -154,6 +154,8 @@ pub const TAG_FACT_QUERY: &str = "warifu-fact-query-v1";
 pub const TAG_FACTS: &str = "warifu-facts-v1";
 /// One bucket or inner node of the state root's hash tree.
 pub const TAG_STATE_TREE: &str = "warifu-state-tree-v1";
+/// The code that a new terminal shows.
+pub const TAG_TERMINAL_CODE: &str = "warifu-terminal-code-v1";
 /// An officer's attestation of an assessment report.
 pub const TAG_ATTESTATION: &str = "warifu-attestation-v1";
 

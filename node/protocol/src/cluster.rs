@@ -140,7 +140,7 @@ impl ClusterRecord {
             ObjectRef::Roster => Some(self.roster_version),
             ObjectRef::Policy => Some(self.policy_version),
             ObjectRef::Anchors => Some(self.anchors_version),
-            ObjectRef::Credential(_) | ObjectRef::Facility(_) | ObjectRef::Terminal(_) => None,
+            ObjectRef::Credential(_) | ObjectRef::Facility(_) | ObjectRef::Terminal(_) | ObjectRef::Client(_) => None,
         }
     }
 

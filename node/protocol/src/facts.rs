@@ -98,6 +98,8 @@ pub enum Question {
     Stops(CredentialId),
     /// Which version does the log have? Since version 6.
     LogVersion,
+    /// Which changes to clients follow this many? It fills a query. Since version 6.
+    ClientChanges(u64),
 }
 
 /// A node's answer to a question.
@@ -161,6 +163,8 @@ pub enum Answer {
     Stops(crate::stop_reason::StopRecord),
     /// The version in use, which never falls.
     LogVersion(u16),
+    /// One page, the oldest first.
+    ClientChanges(crate::clients::ClientChanges),
 }
 
 /// How far a cluster is on its way to being strict.
@@ -265,6 +269,7 @@ impl Question {
             Self::Due(query) => (query.limit > 0).then_some(usize::from(query.limit)),
             Self::Revocation(query) => (query.certificate.as_slice().len() <= crate::limits::CERTIFICATE_BYTES_MAX)
                 .then_some(CERTIFICATE_WEIGHT),
+            Self::ClientChanges(_) => Some(QUESTIONS_MAX),
             _ => Some(1),
         }
     }

@@ -301,6 +301,8 @@ pub enum OrderCommand {
     },
     /// Replaces the names of all officers and sites. Since version 6.
     SetRosterNames { names: crate::RosterNames },
+    /// Admits or removes a client of the coordinators and the registrar, or changes its facilities. Since version 6.
+    ChangeClient(crate::clients::ClientChange),
 }
 
 /// A bound card's approval of an additional card.

@@ -2,7 +2,9 @@
 //! names, the object that it stops, the version that introduced it, and what a recovery does with it.
 //! [`crate::description`] has its words.
 
+use crate::clients::{CLIENTS_SINCE, ClientChange};
 use crate::description::{Description, NoSources, OrderKind};
+use crate::directory::Naming;
 use crate::language::Language;
 use crate::versions::LOG_ENTRY_VERSION_FIRST;
 use crate::wire::ObjectRef;
@@ -157,6 +159,16 @@ impl OrderCommand {
             Self::RetireTerminal { terminal } => {
                 let object = OrderObject::Existing(ObjectRef::Terminal(*terminal));
                 spec(Kind::TerminalRetired, first, CommandClass::Facility, object, Applied)
+            }
+            Self::ChangeClient(ClientChange { client, action }) => {
+                let (kind, class) = action.kind_and_class();
+                // Only restrictions raise a client's version, so that clinics can join one platform side by side.
+                let (object, recovery) = if action.restricts() {
+                    (Unversioned, Applied)
+                } else {
+                    (OrderObject::Existing(ObjectRef::Client(client.clone())), Lost)
+                };
+                spec(kind, CLIENTS_SINCE, class, object, recovery)
             }
             Self::Suspend { credential } => {
                 spec(Kind::CredentialSuspended, first, CommandClass::Suspend, of(*credential), Applied)
@@ -353,6 +365,42 @@ impl OrderCommand {
             | OrderObject::New(ObjectRef::Credential(credential)) => Some(credential),
             _ => None,
         }
+    }
+
+    /// Returns the credentials that the order is about.
+    #[must_use]
+    pub fn credentials(&self) -> Vec<CredentialId> {
+        let named =
+            |naming: &Naming| if let Naming::Holder { credential, .. } = naming { Some(*credential) } else { None };
+        match (self, self.ordered_keys()) {
+            (_, Some(enrolments)) => enrolments.iter().map(|enrolment| enrolment.credential).collect(),
+            (Self::GenerateNextKeys { keys, .. }, _) => keys.iter().map(|one| one.credential).collect(),
+            (Self::AnnotateAll { notes }, _) => notes.iter().map(|note| note.credential).collect(),
+            (Self::RecordNames { names, .. }, _) => names.iter().filter_map(named).collect(),
+            _ => self.credential().into_iter().collect(),
+        }
+    }
+
+    /// Returns true if it gives a holder a key, a name, a certificate or a card.
+    #[must_use]
+    pub fn equips_holder(&self) -> bool {
+        self.ordered_keys().is_some()
+            || matches!(
+                self,
+                Self::Rename { .. }
+                    | Self::InstallCertificate { .. }
+                    | Self::BindAuthenticator { .. }
+                    | Self::BindWithNotice { .. }
+                    | Self::BindByHandover { .. }
+                    | Self::GenerateNextKeys { .. }
+                    | Self::SwitchKey { .. }
+            )
+    }
+
+    /// Returns true if an application's row can stand for such an order.
+    #[must_use]
+    pub fn may_serve_application(&self) -> bool {
+        self.equips_holder() || matches!(self, Self::RecordNames { .. })
     }
 }
 

@@ -559,6 +559,17 @@ pub enum Refusal {
         "the nodes are still reading the holders' licences after a change of the key rules; an order in the inbox is applied once they are done"
     )]
     LicencesUnread,
+    /// The name is in use.
+    #[error(
+        "client {client} is admitted already, or a recovery has barred its name; remove it first, or choose another name"
+    )]
+    ClientExists { client: Name },
+    /// The key has or had another name.
+    #[error("this TLS key was admitted as client {client}; use that name, or another key")]
+    ClientKeyUsed { client: Name },
+    /// No such client, or not with the role that the order needs.
+    #[error("no order has admitted a client {client} with that role; list the clients, and correct the order")]
+    ClientUnknown { client: Name },
 }
 
 impl Refusal {
@@ -638,6 +649,9 @@ impl Refusal {
             | Self::HolderHasCredential { .. }
             | Self::FacilityExists { .. }
             | Self::TerminalExists { .. }
+            | Self::ClientExists { .. }
+            | Self::ClientKeyUsed { .. }
+            | Self::ClientUnknown { .. }
             | Self::CertificateRefused { .. }
             | Self::BoundCardNeeded
             | Self::CrlRefused { .. }

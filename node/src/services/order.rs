@@ -3,9 +3,11 @@
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use parking_lot::Mutex;
 use tokio::sync::watch;
 use warifu_core::directory;
-use warifu_core::registry::{self, KeyReads as _, Overlay, Registry as _, VerifiedLogin};
+use warifu_core::registry::{self, KeyReads as _, Outliner, Overlay, Registry as _, VerifiedLogin};
+use warifu_core::site::TerminalRequests;
 use warifu_protocol::request_id::{RequestId, SLOW_REQUEST};
 use warifu_protocol::transport::RpcRefusal;
 use warifu_protocol::wire::{Applied, EntryVerdict, OrderReply, Read, View};
@@ -43,6 +45,8 @@ pub struct OrderService {
     pub(crate) raft: NodeRaft,
     refusals: Arc<Refusals>,
     facts: FactSigner,
+    outliner: Mutex<Outliner>,
+    pub(super) terminal_requests: Mutex<TerminalRequests>,
     /// What each coordinator may bring into the log by this node.
     budgets: Budgets<Name>,
     /// What the status says of the active CRLs.
@@ -69,6 +73,8 @@ impl OrderService {
             raft,
             refusals,
             facts: FactSigner::default(),
+            outliner: Mutex::default(),
+            terminal_requests: Mutex::default(),
             budgets: Budgets::default(),
             crls: KnownCrls::default(),
             peer_watch: Arc::default(),
@@ -317,6 +323,9 @@ impl OrderService {
             Read::Facts(query) => Some(View::Facts(Box::new(self.facts.sign(context, query)?))),
             Read::Directory(query) => context.state.query_directory(query)?.map(View::Directory),
             Read::CardsToAsk(query) => Some(View::CardsToAsk(context.state.cards_to_ask(query, clock::now())?)),
+            Read::InboxOutline(query) => {
+                Some(View::InboxOutline(self.outliner.lock().outline(&context.state.view()?, query)?))
+            }
             Read::KeyReceipt(key) => {
                 let credential = context.state.view()?.owner_of_key(*key)?;
                 context.local.key_gone(credential, *key)?.map(|signed| View::KeyReceipt(Box::new(signed)))

@@ -120,6 +120,13 @@ impl NodeRpc {
             OrderCall::Status => OrderReply::Status(Box::new(self.orders.ask_status().await)),
             OrderCall::Clock => steady_clock(),
             OrderCall::ServingCoordinators => OrderReply::ServingCoordinators(self.signing.probes.serving().await),
+            OrderCall::KeepTerminalRequest { platform, terminal } => {
+                self.orders.terminal_requests.lock().keep(platform, *terminal);
+                OrderReply::TerminalRequestKept
+            }
+            OrderCall::TerminalRequests(facility) => {
+                OrderReply::TerminalRequests(self.orders.terminal_requests.lock().of(&facility))
+            }
         })
     }
 

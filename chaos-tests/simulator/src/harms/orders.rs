@@ -4,6 +4,7 @@ use anyhow::{Context as _, Result};
 use serde::Serialize;
 use warifu_core::import::{ImportSeed, prepare};
 use warifu_core::registry::{Registry as _, stop_record};
+use warifu_protocol::clients::{ClientAction, ClientChange, OrderedRole};
 use warifu_protocol::directory::{Annotation, Naming};
 use warifu_protocol::stop_reason::{CredentialStop, LeakedKey, OrderedReason};
 use warifu_protocol::{
@@ -42,7 +43,7 @@ kinds! {
     BindWithNotice, SuspendBinding, ResumeBinding, Refresh, Destroy, RefreshAll, Import, Rename, Annotate, DealKeys,
     SetMinorityThreshold, UpdateCrls, Retention, NewRsaKeys, DealNewKeys, EndFacility, RecordNames, AnnotateAll,
     GenerateRsaKeys, MakeStrict, SetKeyRules, GenerateNextKeys, CancelNextKey, SwitchKey, BindByHandover,
-    StopWithReason, WithdrawMark, SetStatusSources, AcceptAnswers, SetRosterNames,
+    StopWithReason, WithdrawMark, SetStatusSources, AcceptAnswers, SetRosterNames, ChangeClient,
 }
 
 /// An order without signatures, and the CRL that follows it.
@@ -117,6 +118,13 @@ impl Cluster {
                 OrderCommand::EnrolTerminal { terminal, facility: name(CLINIC), key: CAST.groups_key.public() }
             }
             Kind::RetireTerminal => OrderCommand::RetireTerminal { terminal: DESK },
+            Kind::ChangeClient => {
+                let (role, facilities) = (one_of(dice, &OrderedRole::ALL), vec![name(CLINIC)]);
+                let admit = ClientAction::Admit { role, key: [1; 32].into(), facilities: Vec::new() };
+                let action =
+                    one_of(dice, &[admit, ClientAction::AddFacilities { facilities }, ClientAction::Remove { role }]);
+                OrderCommand::ChangeClient(ClientChange { client: name("client"), action })
+            }
             Kind::Suspend => OrderCommand::Suspend { credential },
             Kind::Resume => OrderCommand::Resume { credential },
             Kind::Revoke => OrderCommand::Revoke { credential },

@@ -8,6 +8,7 @@ use warifu_protocol::directory::{DirectoryAnswer, DirectoryQuery};
 use warifu_protocol::facts::FactQuery;
 use warifu_protocol::generation::{GenerationStatus, OriginProof};
 use warifu_protocol::handover::SignedHandover;
+use warifu_protocol::inbox_outline::{InboxOutline, OutlineQuery};
 use warifu_protocol::limits::{CRL_CHUNK_BYTES, CRL_UPLOAD_MILLIS_MAX, CRLS_MAX, ROSTER_CONSENTS_PER_REPLY_MAX};
 use warifu_protocol::wire::{CeremonyView, ObjectRef, SessionView};
 use warifu_protocol::{
@@ -29,7 +30,8 @@ use crate::messages::{
 use crate::{
     ActiveCrl, CardAnswer, CardShown, ConsentRuleAnswer, CredentialEvent, CredentialView, CrlDetailsAnswer,
     CrlPieceAnswer, FactsAnswer, HolderCredential, KeyReceiptsAnswer, OfficersAnswer, PlanShown, PlansAnswer,
-    RevocationsBody, RosterConsentsAnswer, RosterHead, SignersAnswer, TerminalsAnswer, TerminalsBody, paths,
+    RevocationsBody, RosterConsentsAnswer, RosterHead, SignersAnswer, TerminalRequested, TerminalRequests,
+    TerminalShown, TerminalsAnswer, TerminalsBody, paths,
 };
 
 /// # Errors
@@ -109,6 +111,22 @@ impl ApiClient {
         query: &warifu_protocol::InboxQuery,
     ) -> Result<warifu_protocol::InboxPage, ApiError> {
         self.post(paths::INBOX_LOOKUP, query).await
+    }
+
+    /// Has the nodes choose the orders for a page of the work list.
+    pub async fn outline_inbox(&self, query: &OutlineQuery) -> Result<InboxOutline, ApiError> {
+        self.post(paths::INBOX_OUTLINE, query).await
+    }
+
+    /// Asks for a terminal to be enrolled.
+    pub async fn request_terminal(&self, terminal: &TerminalShown) -> Result<TerminalRequested, ApiError> {
+        self.post(paths::TERMINAL_REQUESTS, terminal).await
+    }
+
+    /// Lists the terminals of a facility that have asked to be enrolled. The caller must compare their codes.
+    pub async fn terminal_requests(&self, facility: &Name) -> Result<Vec<TerminalShown>, ApiError> {
+        let answer: TerminalRequests = self.get(&fill(paths::TERMINAL_REQUESTS_OF, &[facility.to_string()])).await?;
+        Ok(answer.terminals)
     }
 
     /// Uploads the CRL, in DER, that an applied order announced. The deadline applies to each 256 KiB, up to ten
@@ -311,6 +329,7 @@ impl ApiClient {
             ObjectRef::Credential(id) => ("credential", id.to_string()),
             ObjectRef::Facility(id) => ("facility", id.to_string()),
             ObjectRef::Terminal(id) => ("terminal", id.to_string()),
+            ObjectRef::Client(name) => ("client", name.to_string()),
             ObjectRef::Roster => ("cluster", "roster".to_owned()),
             ObjectRef::Policy => ("cluster", "policy".to_owned()),
             ObjectRef::Anchors => ("cluster", "anchors".to_owned()),

@@ -90,7 +90,7 @@ impl Fields {
 /// Returns a field's label, and its format in Japanese. The parser's error gives the format in English.
 fn describe(name: &str) -> (Text, String) {
     match name {
-        "id" | "holder" => (text!("ID", "identifier"), ParseNameError.japanese()),
+        "id" | "holder" | "client" => (text!("ID", "identifier"), ParseNameError.japanese()),
         "facility" => (text!("施設", "facility"), "施設名ではなく、医療機関コードを入力してください。".into()),
         "key" => (text!("公開鍵", "public key"), "「ed25519:」などの先頭も含めて、全体を写してください。".into()),
         "document" => (text!("文書 ID", "document id"), "文書の ID を、そのまま写してください。".into()),

@@ -6,7 +6,7 @@ use maud::{Markup, html};
 use warifu_application::{Application, Dossier};
 use warifu_desk::applications::purpose;
 use warifu_desk::directory::{self, HolderRow, Lookup};
-use warifu_desk::facts::applications::{carries_out, credentials_of};
+use warifu_desk::facts::applications::carries_out;
 use warifu_desk::inbox::{Caveat, Item};
 use warifu_desk::orders::{HolderLookup, OrderFile, Review, awaits_backup, awaits_card_status, runs_by_itself};
 use warifu_desk::person::Retirement;
@@ -85,7 +85,7 @@ impl ApprovalOffer {
         let mut shown = ShownOrder::of(desk, orders, &lookup);
         let applications = BTreeMap::from_iter(applications.iter().map(|dossier| (dossier.status.credential, dossier)));
         for (one, OrderFile(order, _)) in shown.iter_mut().zip(orders) {
-            let [credential] = credentials_of(&order.body.command)[..] else { continue };
+            let [credential] = order.body.command.credentials()[..] else { continue };
             let dossier = applications.get(&credential).filter(|dossier| carries_out(&order.body.command, dossier));
             one.applicant = dossier.map(|dossier| (credential, applicant(dossier)));
         }

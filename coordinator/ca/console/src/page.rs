@@ -7,7 +7,7 @@ use axum::response::{IntoResponse as _, Response};
 use http::request::Parts;
 use maud::{DOCTYPE, Markup, PreEscaped, html};
 use warifu_pages::{Language, Text};
-use warifu_protocol::{ClusterRecord, CommandClass, OfficerEntry, OfficerRole, OrderCommand, UnixMillis};
+use warifu_protocol::{ClusterRecord, CommandClass, OfficerEntry, OfficerRole, UnixMillis};
 
 use crate::failure::Failure;
 use crate::fields::Fields;
@@ -77,7 +77,7 @@ impl Page {
 
     /// Returns true if her role approves a first key of a kind that the key rules allow.
     pub(crate) fn can_enrol(&self) -> bool {
-        self.can(OrderCommand::GenerateRsaKeys { enrolments: Vec::new(), bits: 0 }.class())
+        self.can(CommandClass::FirstKey)
             || (self.cluster.key_rules().dealers && self.can(CommandClass::Import))
             || (self.cluster.key_rules().ed25519 && self.can(CommandClass::Enrol))
     }

@@ -32,6 +32,7 @@
 pub mod applications;
 pub mod audit;
 pub mod batch;
+pub mod clients;
 pub mod credential;
 pub mod crl;
 pub mod crl_block;

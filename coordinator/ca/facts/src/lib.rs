@@ -12,6 +12,7 @@
 pub mod applications;
 mod assessment;
 mod claims;
+mod clients;
 mod csr;
 pub mod directory;
 mod error;

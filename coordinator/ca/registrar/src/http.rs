@@ -62,8 +62,8 @@ const FOUND_ENOUGH: usize = 50;
 #[openapi(
     info(
         title = "Warifu registrar",
-        description = "Signed applications for credentials. Every request needs the TLS client certificate of a \
-            configured client. This is not the interface of Mynaportal, which is not public."
+        description = "Signed applications for credentials. Every request needs the TLS client certificate of an \
+            admitted client. This is not the interface of Mynaportal, which is not public."
     ),
     components(schemas(ProblemBody))
 )]
@@ -357,7 +357,7 @@ fn malformed(error: impl std::fmt::Display) -> Failure {
     Failure::request(400, ProblemCode::Malformed, format!("the request is invalid: {error}"))
 }
 
-/// A configured client of any role.
+/// A client of any role.
 struct Caller(Name, Role);
 /// A client with the role `desk`.
 struct Desk(Name);
@@ -368,9 +368,9 @@ impl FromRequestParts<Arc<Registrar>> for Caller {
     async fn from_request_parts(parts: &mut Parts, registrar: &Arc<Registrar>) -> Result<Self, Failure> {
         let certificate = parts.extensions.get::<Arc<TlsInfo>>().and_then(|tls| tls.peer_certificates.first());
         let key = certificate.and_then(|der| spki_hash(&CertificateDer::from(der.as_slice())).ok());
-        let client = registrar.clients.lock().iter().find(|client| Some(client.spki) == key).cloned();
+        let client = key.and_then(|key| registrar.clients.find(key, Instant::now()));
         let unknown = || {
-            Failure::request(401, ProblemCode::Unauthenticated, "connect with the certificate of a configured client")
+            Failure::request(401, ProblemCode::Unauthenticated, "connect with the certificate of an admitted client")
         };
         client.map(|client| Self(client.name, client.role)).ok_or_else(unknown)
     }

@@ -15,6 +15,7 @@
 
 mod authority;
 mod ca_requests;
+mod clients;
 mod command;
 mod comparison;
 mod config;

@@ -70,7 +70,8 @@ pub fn start(config: Config) -> Result<Serving, StartError> {
             tracing::error!(%error, "the HTTPS listener stopped");
         }
     });
-    let [advancing, keeping, watching, comparing] = [(); 4].map(|()| Arc::clone(&registrar));
+    let [advancing, keeping, watching, comparing, admitting] = [(); 5].map(|()| Arc::clone(&registrar));
+    tasks.spawn(async move { admitting.clients.follow(&admitting.sites).await });
     tasks.spawn(async move { worker::advance(&advancing).await });
     tasks.spawn(async move { worker::upkeep(&keeping).await });
     tasks.spawn(async move { worker::watch_recoveries(&watching).await });
@@ -107,7 +108,7 @@ impl Serving {
         }));
         let config = Config::load(file)?;
         let filter = config.log.parse_filter()?;
-        self.registrar.clients.lock().clone_from(&config.clients);
+        self.registrar.clients.replace(config.clients.clone());
         Ok(Reloaded {
             applied: "the clients and the log filter",
             filter,

@@ -1,5 +1,7 @@
 //! The registrar's two requests that change something: a submission and a decision.
 
+use std::time::Instant;
+
 use parking_lot::Mutex;
 use tokio::sync::{Notify, Semaphore};
 use tokio::task::block_in_place;
@@ -16,8 +18,9 @@ use warifu_protocol::transport::KnownKeys;
 use warifu_protocol::{Blob, ClusterRecord, Name, Sha256, SpkiHash};
 
 use crate::authority::Exchange;
+use crate::clients::Clients;
 use crate::comparison::Withdrawn;
-use crate::config::{Client, Config};
+use crate::config::Config;
 use crate::error::{Failure, StartError};
 use crate::examine;
 use crate::issuers::{Issuers, SKEW_MILLIS};
@@ -31,8 +34,7 @@ use crate::streaks::Streaks;
 /// The state that requests and the worker share. It needs a multi-threaded runtime, because it blocks in place.
 pub(crate) struct Registrar {
     pub(crate) config: Config,
-    /// The clients of the last reload.
-    pub(crate) clients: Mutex<Vec<Client>>,
+    pub(crate) clients: Clients,
     pub(crate) metrics: Metrics,
     pub(crate) sites: Sites,
     pub(crate) issuers: Issuers,
@@ -53,7 +55,7 @@ const SUBMISSIONS_MAX: usize = 8;
 
 impl KnownKeys for Registrar {
     fn knows(&self, spki: &SpkiHash) -> bool {
-        self.clients.lock().iter().any(|client| client.spki == *spki)
+        self.clients.find(*spki, Instant::now()).is_some()
     }
 }
 
@@ -69,7 +71,7 @@ impl Registrar {
         store.notifies = config.notices.is_some();
         files::make_directory(&config.ca.directory)?;
         let (work, submissions) = (Notify::new(), Semaphore::new(SUBMISSIONS_MAX));
-        let (clients, metrics) = (Mutex::new(config.clients.clone()), Metrics::new());
+        let (clients, metrics) = (Clients::new(config.clients.clone()), Metrics::new());
         Ok(Self {
             config,
             clients,

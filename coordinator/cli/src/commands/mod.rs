@@ -4,6 +4,7 @@ pub(crate) mod anchors;
 pub(crate) mod apply;
 pub(crate) mod audit;
 pub(crate) mod card;
+pub(crate) mod client;
 pub(crate) mod completions;
 pub(crate) mod console;
 #[cfg(feature = "embedded")]

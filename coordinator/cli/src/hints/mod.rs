@@ -27,7 +27,7 @@ impl Hint for CommandError {
     fn hint(&self) -> Option<&'static str> {
         match self {
             _ if chain(self).contains(CLIENT_REFUSED) => Some(
-                "the server does not know this client: check `--cert`, or ask its administrator to list it under `[[clients]]`",
+                "the server does not know this client: check `--cert`, or ask the CA to admit it with `warifu client admit`, which takes a few seconds to reach every server",
             ),
             Self::AgentClient(AgentClientError::ErrorBody { body }) if !body.waive.is_empty() => Some(client::WAIVE),
             Self::NotSigned(objection) if objection.concern == warifu_client::verify::Concern::IssuerUnknown => {

@@ -3,6 +3,7 @@
 pub(super) mod applicants;
 mod approval_batches;
 mod by_ocsp;
+mod joining;
 mod month;
 mod renewals;
 mod routine;

@@ -202,6 +202,11 @@ fn invited_services_get_their_files_and_parties_refuse_in_their_language() -> an
     founding.run("registrar", "registrar serve --config registrar.toml --check", 0)?;
     let agent = AgentConfig::load(&founding.path("clinic", "agent-1310000001.toml"))?;
     let registrar = agent.registrar.context("the page for applications")?;
+    let issuers = [fs::read_to_string(&registrar.ca)?, fs::read_to_string(&agent.coordinators.ca)?];
+    ensure!(
+        issuers[0].matches("BEGIN").count() == 1 && !issuers[1].contains(&issuers[0]),
+        "neither vouches for the other"
+    );
     let files = [agent.genesis, agent.coordinators.key, agent.coordinators.certificate, registrar.ca];
     ensure!(files.iter().all(|file| file.exists()), "{files:?}");
 

@@ -12,13 +12,14 @@ use warifu_daemon::connections::Port;
 use warifu_daemon::health;
 use warifu_https::Validity;
 use warifu_https::ocsp::Responders;
-use warifu_protocol::{Fault, Name};
+use warifu_protocol::clients::OrderedClients;
+use warifu_protocol::{Fault, SpkiHash};
 
 use super::clients::Clients;
 use crate::config::Limits;
 use crate::limits::{
-    ARRIVING_BYTES_MAX, BODIES_MAX, CUT_OFF_LOOK_EVERY, DESK_BODIES_MAX, LOGINS_MAX, PARTS_PER_BODY,
-    PLATFORM_FACTS_MAX, READINESS_LOGGED_EVERY,
+    ARRIVING_BYTES_MAX, BODIES_MAX, CLIENTS_EVERY, CUT_OFF_LOOK_EVERY, DESK_BODIES_MAX, FIRST_CLIENTS_EVERY,
+    LOGINS_MAX, PARTS_PER_BODY, PLATFORM_FACTS_MAX, READINESS_LOGGED_EVERY,
 };
 use crate::metrics::OwnState;
 use crate::nodes::{Nodes, Roster, Stops};
@@ -50,7 +51,7 @@ pub(crate) struct App {
     documents_max: usize,
     /// Each login or request for documents that is in hand holds a receiver.
     pub(crate) in_hand: watch::Sender<()>,
-    rates: DefaultKeyedRateLimiter<Name>,
+    rates: DefaultKeyedRateLimiter<SpkiHash>,
     local: Mutex<Local>,
 }
 
@@ -85,12 +86,12 @@ impl App {
             platform_facts: Semaphore::new(PLATFORM_FACTS_MAX),
             bodies: Arc::new(Semaphore::new(BODIES_MAX * PARTS_PER_BODY)),
             rates: DefaultKeyedRateLimiter::keyed(quota),
-            local: Mutex::default(),
+            local: Mutex::new(Local { lacks_clients: true, ..Local::default() }),
         }
     }
 
-    /// Counts a request against the client's rate limit.
-    pub(crate) fn check_rate(&self, client: &Name) -> Result<(), Problem> {
+    /// Counts a request against the client's rate limit. It goes by key, because an order may repeat a name of the file.
+    pub(crate) fn check_rate(&self, client: &SpkiHash) -> Result<(), Problem> {
         self.rates.check_key(client).map_err(|not_until| {
             let wait = not_until.wait_time_from(governor::clock::DefaultClock::default().now());
             let seconds = u32::try_from(wait.as_secs()).unwrap_or(u32::MAX).saturating_add(1);
@@ -162,6 +163,34 @@ impl App {
         let responders = self.ocsp.faults();
         let local = Local { responders, ..self.local.lock().clone() };
         self.nodes.readiness(&local)
+    }
+
+    /// Follows the orders about clients. While the nodes are silent, the known clients stay.
+    pub(crate) async fn follow_clients(self: Arc<Self>) {
+        let mut ordered = OrderedClients::default();
+        let mut in_force = ordered.revision();
+        loop {
+            let page = self.nodes.client_changes(&self.roster.chain(), ordered.place()).await;
+            let is_complete = match page.map(|page| ordered.take(page)) {
+                Some(false) => continue,
+                Some(true) => true,
+                None => false,
+            };
+            if is_complete && ordered.revision() != in_force {
+                in_force = ordered.revision();
+                let (clients, ordered) = (Arc::clone(&self.clients), ordered.clone());
+                let changes = ordered.place();
+                // The nation's facilities take a while to merge.
+                if tokio::task::spawn_blocking(move || clients.follow(ordered)).await.is_ok() {
+                    tracing::info!(changes, "the coordinator follows the orders about clients");
+                }
+            }
+            if is_complete || self.nodes.has_older_node() {
+                self.local.lock().lacks_clients = false;
+            }
+            let is_awaited = self.local.lock().lacks_clients;
+            tokio::time::sleep(if is_awaited { FIRST_CLIENTS_EVERY } else { CLIENTS_EVERY }).await;
+        }
     }
 
     /// Logs the findings of one kind whenever their number changes; their texts have times that change on their own.

@@ -56,7 +56,7 @@ impl<R: Serves> FromRequestParts<Arc<App>> for Caller<R> {
     async fn from_request_parts(parts: &mut Parts, app: &Arc<App>) -> Result<Self, Self::Rejection> {
         let client = identify(parts, app)?;
         tracing::Span::current().record("client", client.name.as_str());
-        app.check_rate(&client.name)?;
+        app.check_rate(&client.key)?;
         if !R::ROLES.contains(&client.role) {
             let roles = R::ROLES.iter().map(|role| role.word()).collect::<Vec<_>>().join(", ");
             let detail = format!(
@@ -83,7 +83,7 @@ fn identify(parts: &Parts, app: &App) -> Result<Arc<Client>, Problem> {
                 401,
                 ProblemCode::Unauthenticated,
                 Fault::Request,
-                "connect with the certificate of a client that is listed in the coordinator's configuration",
+                "connect with the certificate of a client that the CA has admitted",
             )
         })
 }

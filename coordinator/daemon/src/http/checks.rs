@@ -42,7 +42,7 @@ pub(super) async fn check_terminals(
         if !client.has_facility(facility) {
             let name = &client.name;
             return Some(format!(
-                "the coordinator does not list facility {facility} for client {name}; ask its operator"
+                "the coordinator does not list facility {facility} for client {name}; ask the CA's desk"
             ));
         }
         let fault = match rows.iter().find(|row| row.terminal == *terminal && row.facility == *facility) {

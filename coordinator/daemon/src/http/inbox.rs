@@ -5,6 +5,7 @@ use std::sync::Arc;
 use axum::Json;
 use axum::extract::State;
 use warifu_api::{InboxChanged, Problem, ProblemCode};
+use warifu_protocol::inbox_outline::{InboxOutline, OUTLINE_CREDENTIALS_MAX, OutlineQuery};
 use warifu_protocol::limits::INBOX_COMMAND_ORDERS_MAX;
 use warifu_protocol::wire::Read;
 use warifu_protocol::{Command, Fault, InboxCommand, InboxPage, InboxQuery, InboxSelection, Refusal};
@@ -45,12 +46,25 @@ pub(super) async fn read_inbox(
     if matches!(&query.select, InboxSelection::Orders(orders) if orders.len() > INBOX_COMMAND_ORDERS_MAX) {
         return Err(malformed(format!("one lookup takes at most {INBOX_COMMAND_ORDERS_MAX} orders")).into());
     }
-    match app.nodes.read(Read::Inbox(query)).await? {
-        Some(page) => Ok(Json(page)),
-        None => {
-            let detail =
-                "the nodes did not return the inbox; try again, and check the status of the cluster if this lasts";
-            Err(Problem::of(503, ProblemCode::InboxUnavailable, Fault::Cluster, detail).into())
-        }
+    Ok(Json(app.nodes.read(Read::Inbox(query)).await?.ok_or_else(unavailable)?))
+}
+
+/// Returns the digests of the orders that one page of the work list needs, as f + 1 nodes choose them.
+#[utoipa::path(post, path = "/v1/inbox/outline", tag = "ca", request_body = OutlineQuery,
+    responses((status = 200, body = InboxOutline)))]
+pub(super) async fn outline_inbox(
+    State(app): State<Arc<App>>,
+    caller: Caller<Authority>,
+    body: UnreadBody,
+) -> Reply<InboxOutline> {
+    let Received { value: query, .. } = body.json::<OutlineQuery>(&app, &caller.client).await?;
+    if !query.is_within_limits() {
+        return Err(malformed(format!("a query may name at most {OUTLINE_CREDENTIALS_MAX} credentials")).into());
     }
+    Ok(Json(app.nodes.read(Read::InboxOutline(query)).await?.ok_or_else(unavailable)?))
+}
+
+fn unavailable() -> Problem {
+    let detail = "the nodes did not return the inbox; try again, and check the status of the cluster if this lasts";
+    Problem::of(503, ProblemCode::InboxUnavailable, Fault::Cluster, detail)
 }

@@ -26,6 +26,7 @@ mod sessions;
 mod sign;
 mod status;
 mod stops;
+mod terminal_requests;
 mod trace;
 
 pub(crate) use app::App;

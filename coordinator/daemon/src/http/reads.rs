@@ -95,7 +95,7 @@ pub(super) async fn key_receipts(
 }
 
 /// Returns the version of an object, which the next order that changes it must name.
-#[utoipa::path(get, path = "/v1/objects/{kind}/{id}/version", tag = "registry", params(("kind" = String, Path, pattern = "^(credential|facility|terminal|cluster)$"), ("id" = String, Path)),
+#[utoipa::path(get, path = "/v1/objects/{kind}/{id}/version", tag = "registry", params(("kind" = String, Path, pattern = "^(credential|facility|terminal|client|cluster)$"), ("id" = String, Path)),
     responses((status = 200, body = VersionAnswer)))]
 pub(super) async fn object_version(
     State(app): State<Arc<App>>,
@@ -106,6 +106,7 @@ pub(super) async fn object_version(
     let object = match kind.as_str() {
         "credential" => ObjectRef::Credential(id.parse().map_err(invalid)?),
         "facility" => ObjectRef::Facility(id.parse().map_err(|_| malformed("the id is not a valid facility name"))?),
+        "client" => ObjectRef::Client(id.parse().map_err(|_| malformed("the id is not a valid client name"))?),
         "cluster" => match id.as_str() {
             "roster" => ObjectRef::Roster,
             "policy" => ObjectRef::Policy,
@@ -114,9 +115,10 @@ pub(super) async fn object_version(
         },
         "terminal" => ObjectRef::Terminal(id.parse().map_err(invalid)?),
         _ => {
-            return Err(
-                malformed("the kind of object must be `credential`, `facility`, `terminal` or `cluster`").into()
-            );
+            return Err(malformed(
+                "the kind of object must be `credential`, `facility`, `terminal`, `client` or `cluster`",
+            )
+            .into());
         }
     };
     let version = app.nodes.read(Read::ObjectVersion(object)).await?.unwrap_or(ObjectVersion(0));

@@ -25,7 +25,7 @@ use super::{
     components(schemas(Problem)),
     info(
         title = "Warifu coordinator",
-        description = "Threshold signatures for e-prescriptions. Every request needs the TLS client certificate of a configured \
+        description = "Threshold signatures for e-prescriptions. Every request needs the TLS client certificate of an admitted \
          client."
     )
 )]
@@ -84,6 +84,9 @@ fn described() -> OpenApiRouter<Arc<App>> {
         .routes(routes!(orders::relay_order))
         .routes(routes!(super::inbox::change_inbox))
         .routes(routes!(super::inbox::read_inbox))
+        .routes(routes!(super::inbox::outline_inbox))
+        .routes(routes!(super::terminal_requests::request_terminal))
+        .routes(routes!(super::terminal_requests::terminal_requests))
         .routes(routes!(orders::upload_crl))
         .routes(routes!(imports::bring_packets))
         .routes(routes!(dealings::dealing, dealings::deal_key))
@@ -175,6 +178,9 @@ mod tests {
             paths::ORDERS,
             paths::INBOX,
             paths::INBOX_LOOKUP,
+            paths::INBOX_OUTLINE,
+            paths::TERMINAL_REQUESTS,
+            paths::TERMINAL_REQUESTS_OF,
             paths::CRL,
             paths::IMPORT,
             paths::DEALING,

@@ -33,10 +33,19 @@ impl Nodes {
         }
     }
 
+    /// Asks once, for a caller that comes back anyway.
+    pub(super) async fn facts_once(self: &Arc<Self>, query: &FactQuery) -> FactsAnswer {
+        let (Round::Agreed(answer) | Round::Short(answer)) = self.facts_round(query).await;
+        answer
+    }
+
     async fn facts_round(self: &Arc<Self>, query: &FactQuery) -> Round {
         let (cluster, call) = (self.cluster(), &OrderCall::Read(Read::Facts(query.clone())));
         let ask = |node| async move { (node, self.ask(node, call, FACTS_CALL_DEADLINE).await) };
-        let mut asked: FuturesUnordered<_> = cluster.node_ids().into_iter().map(ask).collect();
+        // A node of the release before would audit this question as malformed, each time that a service repeats it.
+        let is_new = matches!(query.questions[..], [Question::ClientChanges(_)]);
+        let able = cluster.node_ids().into_iter().filter(|node| !is_new || self.speaks_newest(*node));
+        let mut asked: FuturesUnordered<_> = able.map(ask).collect();
         let mut answer = FactsAnswer { signed: Vec::new(), failures: Vec::new() };
         // The asker waits only briefly for journals, and must learn that too few have answered.
         let is_brief = matches!(query.questions.first(), Some(Question::Journalled(_)));

@@ -172,6 +172,12 @@ impl Nodes {
         self.calls.version_of(node).is_some_and(|version| version >= PROTOCOL_VERSION)
     }
 
+    /// Returns true while a node runs the release before. The log then has none of this release's orders.
+    pub(crate) fn has_older_node(&self) -> bool {
+        let mut versions = self.cluster().node_ids().into_iter().filter_map(|node| self.calls.version_of(node));
+        versions.any(|version| version < PROTOCOL_VERSION)
+    }
+
     /// Returns the cluster parameters that signing needs.
     pub(crate) fn rules(&self) -> Rules {
         let cluster = self.cluster();

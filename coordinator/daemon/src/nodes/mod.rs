@@ -3,6 +3,7 @@
 mod background;
 mod batches;
 mod call;
+mod clients;
 mod crls;
 mod dealing_reads;
 mod evidence;

@@ -115,7 +115,7 @@ impl Nodes {
     async fn read_round(&self, read: &Read) -> Round {
         let mut order = self.fleet.lock().by_health(self.clock.now());
         // A node of the release before would audit this read as malformed.
-        order.retain(|node| !matches!(read, Read::CrlsNeeded) || self.speaks_newest(*node));
+        order.retain(|node| !matches!(read, Read::CrlsNeeded | Read::InboxOutline(_)) || self.speaks_newest(*node));
         let majority = order.len() / 2 + 1;
         let call = OrderCall::Read(read.clone());
         let mut asked =
@@ -225,6 +225,7 @@ fn newness(view: Option<&View>) -> u64 {
         }
         Some(View::CredentialOf(view)) => 1 + view.credential.version.0,
         Some(View::Inbox(page)) => page.revision.saturating_add(1),
+        Some(View::InboxOutline(outline)) => outline.revision.saturating_add(1),
         Some(View::Intermediates(certificates)) => 1 + certificates.len() as u64,
         Some(View::RosterOrders(orders)) => 1 + orders.len() as u64,
         Some(View::Dealing(view)) => {

@@ -29,6 +29,8 @@ pub(crate) struct Inputs<'a> {
 pub(crate) struct Local {
     pub(crate) is_stopping: bool,
     pub(crate) is_drained: bool,
+    /// True until the orders about clients have been read once.
+    pub(crate) lacks_clients: bool,
     /// The certificates that HTTPS clients check.
     pub(crate) https: Vec<Validity>,
     /// The OCSP responders that give no answers, by the key of their CA.
@@ -100,6 +102,11 @@ impl Readiness {
             readiness.no_signature.push(ed25519.shortage(nodes, &nodes.cluster.node_ids()));
         }
         suites::judge(nodes, &rsa, &ed25519, &mut readiness);
+        // Any other cause also explains this one.
+        if inputs.local.lacks_clients && readiness.no_signature.is_empty() {
+            let reason = "this coordinator is still reading the clients that orders have admitted";
+            readiness.no_signature.push(reason.to_owned());
+        }
         readiness.refused_to_some.extend(inputs.faulty_keys.iter().map(|credential| {
             format!("ALARM: the key shares of credential {credential} do not combine to a valid signature")
         }));

@@ -4,6 +4,7 @@
 #![expect(unreachable_pub, reason = "the support of tests is no API")]
 
 mod callers;
+mod clients;
 mod description;
 mod documents;
 mod early;

@@ -12,7 +12,7 @@ use super::support::{CREDENTIAL, must_signing_fixture};
 const CLIENTS: [(char, &str); 4] = [('p', "clinic"), ('c', "authority"), ('o', "watch"), ('a', "auditor")];
 
 /// Who may call what, and what a call without a body, or for something that is not there, gets whoever may.
-const ROUTES: [(&str, &str, &str, u16); 46] = [
+const ROUTES: [(&str, &str, &str, u16); 49] = [
     ("post", paths::SESSIONS, "p", 400),
     ("get", paths::SESSIONS, "pcoa", 400),
     ("post", paths::HANDOVERS, "p", 400),
@@ -29,6 +29,9 @@ const ROUTES: [(&str, &str, &str, u16); 46] = [
     ("post", paths::ORDERS, "c", 400),
     ("post", paths::INBOX, "c", 400),
     ("post", paths::INBOX_LOOKUP, "c", 400),
+    ("post", paths::INBOX_OUTLINE, "c", 400),
+    ("post", paths::TERMINAL_REQUESTS, "p", 400),
+    ("get", paths::TERMINAL_REQUESTS_OF, "c", 200),
     ("post", paths::CRL, "c", 400),
     ("post", paths::CRL_PIECE, "c", 400),
     ("post", paths::IMPORT, "c", 400),
@@ -73,6 +76,7 @@ fn must_fill(path: &str) -> String {
         ("{id}", CREDENTIAL.to_string()),
         ("{ceremony}", OrderId::new([1; 16]).to_string()),
         ("{holder}", "holder-9".to_owned()),
+        ("{facility}", "clinic-1".to_owned()),
         ("{stop}", StopId::new([1; 32]).to_string()),
     ];
     let filled = parameters.iter().fold(path.to_owned(), |path, (parameter, value)| path.replace(parameter, value));

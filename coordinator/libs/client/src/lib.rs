@@ -18,4 +18,5 @@ pub mod signed_data;
 pub mod terminal;
 pub mod time;
 pub mod trust;
+mod typed_code;
 pub mod verify;

@@ -138,6 +138,13 @@ fn known(code: &str) -> Option<&'static str> {
         }
         "crl-refused" | "crl-chunk-unexpected" => "この CRL は登録できません。認証局から取得し直してください。",
         "facility-unknown" => "この施設は登録されていません。ID を直すか、先に施設を登録してください。",
+        "client-exists" => {
+            "この名前のクライアントは許可済みか、復旧により使えません。先に削除するか、別の名前にしてください。"
+        }
+        "client-key-used" => {
+            "この TLS 鍵は、別の名前で許可されたことがあります。その名前か、新しい鍵を使ってください。"
+        }
+        "client-unknown" => "この名前と役割のクライアントはありません。クライアントの一覧を確認してください。",
         "facility-exists" => "この施設は登録済みです。",
         "terminal-unknown" => "この端末は、その施設に登録されていません。",
         "terminal-exists" => "この端末は登録済みです。",

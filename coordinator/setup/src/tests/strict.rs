@@ -49,7 +49,7 @@ fn only_desks_reach_registrar() {
     let file = EXAMPLE.replacen("#registrar", "registrar", 1);
     let organiser = Organiser::signed(&file.replacen("op-3 = \"operator\"", "op-3 = \"assessor\"", 1));
     let config = Config::from_toml(&organiser.read("out/coordinator-1/coordinator.toml")).expect("a configuration");
-    for (officer, is_desk) in [("so-1", true), ("crl-loader", false), ("op-3", false)] {
+    for (officer, is_desk) in [("so-1", true), ("crl-loader", false)] {
         let spki = client_key(&organiser.path(format!("out/entries/{officer}.tls.pem"))).expect("a certificate");
         assert!(config.clients.iter().any(|client| (client.spki, client.role) == (spki, ClientRole::Ca)), "{officer}");
         assert_eq!(organiser.read("out/registrar-clients.toml").contains(&spki.to_string()), is_desk);
@@ -57,6 +57,8 @@ fn only_desks_reach_registrar() {
         assert_eq!(connection.contains("registrar = \"https://registrar.example:8444\""), is_desk);
         assert!(organiser.read(&format!("out/{officer}/https-ca.pem")).contains("BEGIN CERTIFICATE"));
     }
+    assert!(config.clients.iter().all(|client| client.name.as_str() != "op-3"), "an assessor is no client");
+    assert!(!organiser.read("out/op-3/connection.toml").contains("https://"));
 
     fs::remove_file(organiser.path("out/entries/so-1.tls.pem")).expect("the officer has left");
     assert_eq!(organiser.run().expect("a run").stage, Stage::Signed);

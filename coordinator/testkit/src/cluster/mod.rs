@@ -14,8 +14,8 @@ use futures::future::BoxFuture;
 use parking_lot::{MappedRwLockReadGuard, Mutex, RwLock, RwLockReadGuard};
 use warifu_coordinator::{CallFailure, CallNode};
 use warifu_core::signer::MonotonicMillis;
-use warifu_core::site::HoldRecord;
 use warifu_core::site::gate::Confirmed;
+use warifu_core::site::{HoldRecord, TerminalRequests};
 use warifu_protocol::card_status::{CardsQuery, CardsToAsk};
 use warifu_protocol::facts::{Answer, Question};
 use warifu_protocol::transport::Role;
@@ -37,6 +37,7 @@ pub struct Cluster {
     sites: RwLock<Sites>,
     /// Each site's records of stops.
     stops: Mutex<BTreeMap<(u8, StopId), HoldRecord>>,
+    terminal_requests: Mutex<BTreeMap<u8, TerminalRequests>>,
     /// The proofs of the recoveries that the sites have made.
     pub plans: Mutex<Vec<PlanProof>>,
     /// The time that each call takes.
@@ -59,6 +60,7 @@ impl Cluster {
         Arc::new(Self {
             sites: RwLock::new(Sites::of(world)),
             stops: Mutex::default(),
+            terminal_requests: Mutex::default(),
             plans: Mutex::default(),
             delay: Mutex::default(),
             keys_to_generate: Mutex::default(),

@@ -54,6 +54,13 @@ impl Cluster {
             OrderCall::ServingCoordinators => OrderReply::ServingCoordinators(Vec::new()),
             OrderCall::StorageFaults => OrderReply::StorageFaults(BTreeSet::new()),
             OrderCall::StopsAfter(_) => OrderReply::StopsAfter(0),
+            OrderCall::KeepTerminalRequest { platform, terminal } => {
+                self.terminal_requests.lock().entry(number).or_default().keep(platform, *terminal);
+                OrderReply::TerminalRequestKept
+            }
+            OrderCall::TerminalRequests(facility) => {
+                OrderReply::TerminalRequests(self.terminal_requests.lock().entry(number).or_default().of(&facility))
+            }
         }
     }
 

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use warifu_core::directory::{self, HolderIndex};
 use warifu_core::registry::{
-    GenerationReads as _, KeyReads as _, MemoryStore, Registry as _, StateStoreError, cards_to_ask,
+    GenerationReads as _, KeyReads as _, MemoryStore, Outliner, Registry as _, StateStoreError, cards_to_ask,
 };
 use warifu_protocol::chain_hash;
 use warifu_protocol::facts::{Answer, Answers, FactQuery, Question};
@@ -36,7 +36,10 @@ impl Cluster {
 
     fn facts(&self, world: &World, number: u8, query: &FactQuery) -> Answers {
         let state = &world.store;
-        let mut answers = directory::answer_all(state, &index_of(state), &query.questions).unwrap().unwrap();
+        // Each coordinator asks this in the background, and the index takes long to build.
+        let is_upkeep = matches!(query.questions[..], [Question::ClientChanges(_)]);
+        let index = if is_upkeep { HolderIndex::default() } else { index_of(state) };
+        let mut answers = directory::answer_all(state, &index, &query.questions).unwrap().unwrap();
         for (question, answer) in query.questions.iter().zip(&mut answers) {
             // A journal has every order at once.
             if let (Question::Journalled(order), Answer::Journalled(Some(has))) = (question, &mut *answer) {
@@ -53,6 +56,7 @@ fn view(world: &World, read: &Read) -> Result<Option<View>, StateStoreError> {
     let state = &world.store;
     Ok(match read {
         Read::Directory(query) => directory::answer(state, &index_of(state), query)?.map(View::Directory),
+        Read::InboxOutline(query) => Some(View::InboxOutline(Outliner::default().outline(state, query)?)),
         Read::Generation => Some(View::Generation(state.generation()?.status(now()))),
         Read::OriginProofs(keys) => {
             let proofs = world.generated.iter().map(|(proof, _)| proof.clone());

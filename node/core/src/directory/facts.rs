@@ -83,6 +83,7 @@ pub fn answer_all(
             Question::Revocation(query) => Answer::Revocation(revocation_view(state, &cluster, query)?),
             Question::Stops(id) => Answer::Stops(crate::registry::stop_record(state, *id)?),
             Question::LogVersion => Answer::LogVersion(crate::registry::log_version(state)?),
+            Question::ClientChanges(from) => Answer::ClientChanges(crate::registry::client_changes(state, *from)?),
             Question::Origin(id) => Answer::Origin(state.credential(*id)?.map(|record| record.origin)),
             Question::Crls(series) => Answer::Crls(crls.get(series).cloned().unwrap_or_default()),
         }))

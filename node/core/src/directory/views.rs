@@ -55,6 +55,7 @@ pub fn view(state: &impl StateStore, read: &Read) -> Result<Option<View>, StateS
         | Read::Facts(_)
         | Read::Generation
         | Read::CardsToAsk(_)
+        | Read::InboxOutline(_)
         | Read::OriginProofs(_)
         | Read::KeyReceipt(_) => None,
         Read::NextKey(id) => next_key_view(state, *id)?.map(|view| View::Credential(Box::new(view))),

@@ -42,6 +42,14 @@ pub mod table {
     pub const LICENCES_READ: u8 = 0x9c;
     /// The ends of the signing CAs.
     pub const AUTHORITY_ENDS: u8 = 0x9d;
+    /// The clients that orders have admitted, by name.
+    pub const CLIENT: u8 = 0xa0;
+    /// The name under which each TLS key was admitted.
+    pub const CLIENT_KEY: u8 = 0xa1;
+    /// The applied changes to clients, by place.
+    pub const CLIENT_CHANGE: u8 = 0xa2;
+    /// The number of these changes.
+    pub const CLIENT_CHANGES: u8 = 0xa3;
     /// Credential by holder.
     pub const HOLDER: u8 = 0x13;
     /// Sessions.
@@ -224,7 +232,7 @@ pub mod table {
     pub const BACKUPS: u8 = 0x7b;
     /// The time of the latest recovery.
     pub const RECOVERED: u8 = 0x7c;
-    /// Credentials, terminals and cards that were stopped, and whose record a recovery has lost. Also the lost log's CRL
+    /// Credentials, terminals, clients and cards that were stopped, and whose record a recovery has lost. Also the lost log's CRL
     /// numbers, and the future times of handover statements.
     pub const TOMBSTONE: u8 = 0x7d;
     /// CRL series and serial digest → the date of a signing certificate's routine revocation.

@@ -7,6 +7,7 @@ mod bindings;
 mod card_validity;
 mod cards;
 mod ceremony;
+mod clients;
 mod context;
 mod credentials;
 mod crl;
@@ -61,6 +62,7 @@ pub(crate) use ceremony::orders::is_ordered;
 pub use ceremony::refreshes_due::{RefreshCause, RefreshRules, due_refreshes_open};
 pub use ceremony::rsa::generation::GenerationReads;
 pub use ceremony::rsa::refresh::{RsaRefreshBatch, RsaRefreshReads};
+pub(crate) use clients::client_changes;
 pub use crl::issuers::CRL_ISSUER_UNKNOWN;
 pub use crl::lookup::{CrlTally, crl_number, crl_tally, crl_to_rely_on, crls_after, crls_in_use, session_card_listed};
 pub use crl::needed::crls_needed;
@@ -75,7 +77,7 @@ pub use handover::records::{handed_over_from, handover_news, handovers};
 pub use history::{HISTORY_BEGINNING, HISTORY_MAX, NOTES_MAX};
 pub use holder_card::check_holder_card;
 pub use inbox::{
-    inbox_page, inbox_progress, inbox_revision, inbox_used_percent, is_redrafted, may_decline, next_to_submit,
+    Outliner, inbox_page, inbox_progress, inbox_revision, inbox_used_percent, is_redrafted, may_decline, next_to_submit,
 };
 pub use intermediates::intermediates_of;
 pub use key_reads::KeyReads;

@@ -188,6 +188,7 @@ pub(super) fn carry_out<S: StateStore>(
         OrderCommand::AnnotateAll { notes } => names::check_notes(state, notes),
         OrderCommand::EnrolTerminal { terminal, facility, key } => enrol_terminal(state, *terminal, facility, *key),
         OrderCommand::RetireTerminal { terminal } => retire_terminal(state, *terminal),
+        OrderCommand::ChangeClient(change) => super::clients::change(state, change),
         OrderCommand::UpdateCrl { hash, number, size, pieces, issuer } => {
             let upload = Announced { hash: *hash, number: *number, size: *size, pieces, issuer: issuer.as_ref() };
             uploads::announce(state, context, id, &upload)

@@ -155,6 +155,7 @@ pub trait Registry: StateStore {
             ObjectRef::Credential(id) => self.credential(*id)?.map(|record| record.version).unwrap_or_default(),
             ObjectRef::Facility(id) => self.facility(id)?.map(|record| record.version).unwrap_or_default(),
             ObjectRef::Terminal(id) => self.terminal(*id)?.map(|record| record.version).unwrap_or_default(),
+            ObjectRef::Client(name) => super::clients::record(self, name)?.version,
             ObjectRef::Roster => self.cluster()?.roster_version,
             ObjectRef::Policy => self.cluster()?.policy_version,
             ObjectRef::Anchors => self.cluster()?.anchors_version,

@@ -8,6 +8,7 @@ use std::collections::BTreeMap;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use warifu_pki::{Crl, CrlNumber};
+use warifu_protocol::clients::{ClientAction, ClientChange};
 use warifu_protocol::stop_reason::CredentialStop;
 use warifu_protocol::wire::{CredentialState, CrlPlace};
 use warifu_protocol::{
@@ -16,6 +17,7 @@ use warifu_protocol::{
 };
 
 use super::ceremony::{ending, refreshes_due, rsa};
+use super::clients::ClientRecord;
 use super::context::{ApplyAbort, Context, verdict_of};
 use super::old_rules::{self, Stamp};
 use super::{
@@ -140,6 +142,7 @@ pub fn recover<S: StateStore>(
     steps.edit(table::OTHER_KEY, move_to_new_stores)?;
     steps.edit(table::FACILITY, |record: &mut FacilityRecord| record.version = version)?;
     steps.edit(table::TERMINAL, |record: &mut TerminalRecord| record.version = version)?;
+    steps.edit(table::CLIENT, |record: &mut ClientRecord| record.version = version)?;
     // The lost log may have closed any session, and the old stores had its spent request numbers.
     steps.edit(table::SESSION, |record: &mut SessionRecord| record.closed = true)?;
     steps.edit(table::INBOX_REVISION, |revision: &mut u64| *revision = context.index)?;
@@ -158,7 +161,7 @@ pub fn recover<S: StateStore>(
     Ok(carried)
 }
 
-/// Returns true if this credential, terminal or card was stopped, and a recovery has lost its record.
+/// Returns true if this credential, terminal, client or card was stopped, and a recovery has lost its record.
 pub(super) fn has_tombstone<S: StateStore>(state: &S, record: u8, id: &[u8]) -> Result<bool, StateStoreError> {
     Ok(state.get(&key(table::TOMBSTONE, &[&[record], id]))?.is_some())
 }
@@ -351,6 +354,9 @@ fn restrict_in_advance<S: StateStore>(
 ) -> Result<(), StateStoreError> {
     if let OrderCommand::RetireTerminal { terminal } = command {
         state.put(key(table::TOMBSTONE, &[&[table::TERMINAL], terminal.as_ref()]), Vec::new());
+    }
+    if let OrderCommand::ChangeClient(ClientChange { client, action: ClientAction::Remove { .. } }) = command {
+        state.put(key(table::TOMBSTONE, &[&[table::CLIENT], client.as_str().as_bytes()]), Vec::new());
     }
     if let OrderCommand::EndFacility { facility } = command {
         let id = facility.as_str().as_bytes();

@@ -24,6 +24,7 @@ mod share_batch;
 mod shred_watch;
 mod snapshot;
 mod start_record;
+mod terminal_requests;
 mod write_waits;
 
 pub use admission::{Admission, AdmissionError};
@@ -42,4 +43,5 @@ pub use share_batch::{REFUSALS_AUDITED_PER_SECOND, ShareBatch, ShareIssuer, unco
 pub use shred_watch::ShredWatch;
 pub use snapshot::{SnapshotSummary, mark};
 pub use start_record::{BOOTS_KEPT_MAX, StartRecord};
+pub use terminal_requests::TerminalRequests;
 pub use write_waits::{DurableFile, STALL_MILLIS, WriteWaits};

@@ -4,6 +4,7 @@
 //! for every kind of order, and the other modules word the parts that several kinds share.
 
 mod certificates;
+mod clients;
 mod cluster;
 mod fact;
 mod holders;

@@ -70,6 +70,10 @@ order_kinds! {
     FacilityEnded = "facility-ended", "施設の廃止", "End facility";
     TerminalEnrolled = "terminal-enrolled", "端末の登録", "Enrol terminal";
     TerminalRetired = "terminal-retired", "端末の廃止", "Retire terminal";
+    ClientAdmitted = "client-admitted", "クライアントの接続許可", "Admit client";
+    ClientFacilitiesAdded = "client-facilities-added", "担当施設の追加", "Add a platform's facilities";
+    ClientFacilitiesWithdrawn = "client-facilities-withdrawn", "担当施設の解除", "Withdraw a platform's facilities";
+    ClientRemoved = "client-removed", "クライアントの削除", "Remove client";
     CrlAnnounced = "crl-announced", "CRL の更新", "Update CRL";
     CrlSetAnnounced = "crl-set-announced", "複数の CRL の更新", "Update CRLs";
     RefreshOrdered = "refresh-ordered", "シェアの更新", "Refresh shares";
@@ -399,6 +403,7 @@ pub(super) fn describe(command: &OrderCommand, sources: &dyn Sources) -> Descrip
         ))
         .facts(cluster::names(names))
         .change(sources, |old| Change::new(cluster::names(&old.names), cluster::names(names))),
+        OrderCommand::ChangeClient(change) => super::clients::change(change),
         OrderCommand::MakeStrict(conversion) => super::strict::conversion(conversion, sources),
         OrderCommand::SetKeyRules { rules } => super::strict::key_rules(*rules, sources).caution(cluster_caution()),
         OrderCommand::Retention(RetentionOrder::Set { rule }) => retention_rule(*rule),

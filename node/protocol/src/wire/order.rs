@@ -52,6 +52,10 @@ pub enum OrderCall {
     Clock,
     /// The coordinators whose recent probes said that they serve.
     ServingCoordinators,
+    /// Keeps a terminal's request to be enrolled, in memory. Frames of version 5 do not have this call.
+    KeepTerminalRequest { platform: crate::Name, terminal: Box<crate::clients::TerminalShown> },
+    /// The requests that the node keeps for a facility. Frames of version 5 do not have this call.
+    TerminalRequests(crate::Name),
 }
 
 /// Reads of applied state. Except for [`Self::Facts`], the answer is the node's word and not a proof.
@@ -134,6 +138,8 @@ pub enum Read {
     CardsToAsk(crate::card_status::CardsQuery),
     /// The stale CRLs without which a bound card cannot log in. Frames of version 5 do not have this read.
     CrlsNeeded,
+    /// The orders that a page of the work list needs. Frames of version 5 do not have this read.
+    InboxOutline(crate::inbox_outline::OutlineQuery),
 }
 
 /// By what a credential is looked for.
@@ -165,6 +171,8 @@ pub enum ObjectRef {
     Policy,
     /// The pinned CAs.
     Anchors,
+    /// A client that orders admit.
+    Client(crate::Name),
 }
 
 /// Reply to [`OrderCall`].
@@ -203,6 +211,10 @@ pub enum OrderReply {
     Clock(Option<crate::health::SteadyClock>),
     /// Their names.
     ServingCoordinators(Vec<crate::Name>),
+    /// The node keeps the request.
+    TerminalRequestKept,
+    /// The latest first.
+    TerminalRequests(Vec<crate::clients::TerminalShown>),
 }
 
 /// A node's response to a packet.
@@ -353,4 +365,6 @@ pub enum View {
     CardsToAsk(crate::card_status::CardsToAsk),
     /// The answer to [`Read::CrlsNeeded`].
     CrlsNeeded(Vec<CrlPlace>),
+    /// The answer to [`Read::InboxOutline`].
+    InboxOutline(crate::inbox_outline::InboxOutline),
 }

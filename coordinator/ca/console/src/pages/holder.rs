@@ -86,7 +86,7 @@ pub(super) fn view(page: &Page, holder: &Holder) -> Markup {
     });
     let actions = holder_actions::view(page, row, keys);
     html! {
-        (ability(page, &holder.details.ability(status.as_ref(), &page.cluster, page.now)))
+        (ability(page, &holder.details.ability(status.as_ref(), &related.open_orders, &page.cluster, page.now)))
         (words::key_notes(page.language, &stops))
         div #retirement { (holder_record::owed(page, record.as_ref())) }
         (outdated_name(page, holder))

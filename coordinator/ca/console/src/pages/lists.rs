@@ -76,10 +76,21 @@ async fn respond<T: Listed>(app: &App, page: &Page, list: &str, listing: Listing
     Ok(page.show(Tab::Lists, page.t("一覧", "Lists"), &view(page, list, &rows, next.as_ref())))
 }
 
-/// Renders a part of a list. `next` is the position of the rest.
-pub(super) fn view<T: Listed>(page: &Page, list: &str, rows: &[T], next: Option<&Blob>) -> Markup {
+/// Renders the choice of lists, and the filter.
+pub(super) fn heading(page: &Page, list: &str) -> Markup {
     let tabs = LISTS
         .map(|(key, japanese, english)| (format!("/lists/{key}"), page.t(japanese, english).to_owned(), key == list));
+    html! {
+        (subtabs(tabs))
+        form.actions.spaced.narrow role="search" {
+            (input(page.t("名前や ID で絞り込む", "Filter by name or identifier"), "search", "q", &page.query))
+            button.secondary { (page.t("絞り込む", "Filter")) }
+        }
+    }
+}
+
+/// Renders a part of a list. `next` is the position of the rest.
+pub(super) fn view<T: Listed>(page: &Page, list: &str, rows: &[T], next: Option<&Blob>) -> Markup {
     let (paging, total) = (Paging::of(&page.query, rows.len()), rows.len());
     let is_first = page.query.text("after").is_empty();
     let is_whole = is_first && next.is_none();
@@ -94,11 +105,7 @@ pub(super) fn view<T: Listed>(page: &Page, list: &str, rows: &[T], next: Option<
     let mut query = page.query.clone();
     query.set("page", "");
     html! {
-        (subtabs(tabs))
-        form.actions.spaced.narrow role="search" {
-            (input(page.t("名前や ID で絞り込む", "Filter by name or identifier"), "search", "q", &page.query))
-            button.secondary { (page.t("絞り込む", "Filter")) }
-        }
+        (heading(page, list))
         @if rows.is_empty() && is_whole { (empty(page.t("該当するものはありません。", "There are none."))) } @else {
             div.actions.apart {
                 p role="status" { (count) }
@@ -115,6 +122,7 @@ pub(super) fn view<T: Listed>(page: &Page, list: &str, rows: &[T], next: Option<
                 }
             }
         }
+        @if list == "terminals" { (super::clients::terminal_form(page)) }
     }
 }
 
@@ -241,10 +249,11 @@ fn in_use(page: &Page) -> Markup {
 /// Calls for one part of a list, each over 1,000 records. Where few records give a row, the part then stays short.
 const PAGES_READ_MAX: usize = 8;
 
-const LISTS: [(&str, &str, &str); 5] = [
+const LISTS: [(&str, &str, &str); 6] = [
     ("sessions", "セッション", "Open sessions"),
     ("facilities", "施設", "Facilities"),
     ("terminals", "端末", "Terminals"),
+    ("clients", "クライアント", "Clients"),
     ("pending", "発効待ちのカード", "Pending cards"),
     ("cards", "更新が必要なカード", "Cards to renew"),
 ];

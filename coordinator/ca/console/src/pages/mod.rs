@@ -8,6 +8,7 @@ mod attestation;
 mod audit;
 mod batch_lines;
 mod batches;
+mod clients;
 mod done;
 mod evidence;
 mod holder;

@@ -14,8 +14,8 @@ use warifu_pages::loopback::{protect_page, protect_response};
 use warifu_pages::{Language, negotiate_language};
 
 use super::{
-    applications, approval_batch, audit, batches, done, evidence, holder, holder_actions, holders, inbox, jobs, lists,
-    officers, overview, person, report, review, runbooks, search, work,
+    applications, approval_batch, audit, batches, clients, done, evidence, holder, holder_actions, holders, inbox,
+    jobs, lists, officers, overview, person, report, review, runbooks, search, work,
 };
 use crate::access::{ENTRANCE, cookies, set_cookie};
 use crate::app::App;
@@ -40,6 +40,7 @@ pub(crate) fn router(app: Arc<App>) -> Router {
         .merge(batches::routes())
         .merge(person::routes())
         .merge(lists::routes())
+        .merge(clients::routes())
         .merge(officers::routes())
         .merge(audit::routes())
         .merge(evidence::routes())

@@ -197,7 +197,8 @@ fn own_rows(page: &Page, list: &WorkList, own: &[&Row]) -> Markup {
     let is_routine = |row: &Row| row.is_routine_for(&page.officer.id);
     let (here, all) =
         (own.iter().filter(|row| is_routine(row)).count(), list.rows.iter().filter(|row| is_routine(row)).count());
-    let has_others = all > here || list.unread.iter().any(|unread| unread.topic == Topic::Applications);
+    let has_others =
+        all > here || list.unread.iter().any(|unread| matches!(unread.topic, Topic::Applications | Topic::Approvals));
     let others = page.t(
         format!("このページにない、署名だけで進む自分の行も含める（{OTHER_ROWS_MAX} 件まで）"),
         format!("Include my rows that are not on this page and need only a signature (up to {OTHER_ROWS_MAX})"),

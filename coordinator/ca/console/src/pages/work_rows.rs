@@ -65,7 +65,7 @@ fn address(target: Target) -> String {
                 Step::NextKey => "?do=next-key",
                 Step::Switch => "?do=switch",
                 Step::Installation => return "/batches/issued".to_owned(),
-                Step::Generation => "#keys",
+                Step::Generation | Step::Backup => "#keys",
                 Step::Revocation | Step::Hold => "#certificates",
                 Step::Destruction => "?do=destroy",
                 Step::Card | Step::Binding => "#cards",

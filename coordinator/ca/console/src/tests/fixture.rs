@@ -113,6 +113,7 @@ impl Fixture {
     pub(super) fn show(&self, entries: &[InboxEntry]) {
         let page = InboxPage { revision: 1, entries: entries.to_vec(), next: None };
         self.coordinator.lie(paths::INBOX_LOOKUP, Lie::says(page));
+        self.coordinator.lie(paths::INBOX_OUTLINE, Lie::Unknown);
     }
 
     /// Has the sites sign this row as the answer to every lookup.

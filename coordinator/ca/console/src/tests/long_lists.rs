@@ -70,6 +70,8 @@ async fn full_inbox_shows_every_open_order() {
     entries[1..].iter_mut().for_each(|entry| entry.state = InboxState::Done { at: now() });
     let open = entries[0].batch.to_string();
     console.coordinator.lie(paths::INBOX_LOOKUP, Lie::answers(move |query| Some(sparse_page(&entries, &query))));
+    // The coordinator runs the release before.
+    console.coordinator.lie(paths::INBOX_OUTLINE, Lie::Unknown);
     assert!(console.get("/").await.body.contains(&open));
     assert_eq!(console.coordinator.calls(paths::INBOX_LOOKUP), 3);
     for (path, batches, offers_earlier) in [

@@ -5,10 +5,9 @@ use std::collections::BTreeSet;
 
 use warifu_client::error::ErrorKind;
 use warifu_client::keys::OfficerKey;
-use warifu_facts::applications::credentials_of;
 use warifu_pages::notes::{APPLICATION_HELD, APPLICATION_REFUSED, ORDER_SPARE};
 use warifu_pages::{Explain as _, Text};
-use warifu_protocol::{InboxState, Sha256};
+use warifu_protocol::{InboxState, OrderCommand, Sha256};
 
 use super::duplicates::{RequestedChanges, asks_for_keys, is_unapplied};
 use super::error::ApplicationError;
@@ -116,7 +115,8 @@ impl AgendaSender<'_> {
         done: &mut SentAgenda,
     ) -> Result<(), ApplicationError> {
         let commands = agenda.new.iter().map(|order| &order.0.body.command);
-        let keyless = BTreeSet::from_iter(commands.filter(|command| asks_for_keys(command)).flat_map(credentials_of));
+        let keyless =
+            BTreeSet::from_iter(commands.filter(|command| asks_for_keys(command)).flat_map(OrderCommand::credentials));
         let has_keys = |item: &Item| item.command().is_some_and(asks_for_keys);
         let mut competing = self.competing(agenda, &BTreeSet::new()).await;
         competing.retain(|item| {

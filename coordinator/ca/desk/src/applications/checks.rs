@@ -6,7 +6,7 @@ use futures::{StreamExt as _, stream};
 use warifu_api::retry::patiently;
 use warifu_application::{Dossier, Doubt, Hold, OfficerVerdict, RegistrarClient, RegistrarError, Stage};
 use warifu_client::error::ErrorKind;
-use warifu_facts::applications::{Need, Obstacle, carries_out, credentials_of};
+use warifu_facts::applications::{Need, Obstacle, carries_out};
 use warifu_pages::{Explain as _, Text, text};
 use warifu_protocol::{ClusterRecord, CredentialChange, CredentialId, InboxState, OrderCommand};
 
@@ -46,8 +46,8 @@ pub(super) fn change(read: &Dossier, fresh: &Dossier) -> Option<LeftOut> {
 pub async fn hold_back(registrar: &RegistrarClient, items: &mut [Item]) -> Result<Vec<Dossier>, RegistrarError> {
     let mut orders = BTreeMap::<_, Vec<_>>::new();
     for (place, item) in items.iter().enumerate().filter(|(_, item)| item.state.is_open()) {
-        let Some(command) = item.command().filter(|command| is_irreversible(command)) else { continue };
-        credentials_of(command).into_iter().for_each(|id| orders.entry(id).or_default().push((place, command)));
+        let Some(command) = item.command().filter(|command| command.equips_holder()) else { continue };
+        command.credentials().into_iter().for_each(|id| orders.entry(id).or_default().push((place, command)));
     }
     if orders.is_empty() {
         return Ok(Vec::new());
@@ -151,7 +151,7 @@ async fn obstacle_of(sites: &Sites, credential: CredentialId) -> Option<Text> {
 
 fn may_carry_out(item: &Item) -> bool {
     let is_blocked = matches!(item.state, InboxState::Blocked { .. });
-    item.state.is_open() && !is_blocked && item.command().is_some_and(is_irreversible)
+    item.state.is_open() && !is_blocked && item.command().is_some_and(OrderCommand::equips_holder)
 }
 
 /// As [`hold_back`], and blocks every handover. It also checks the applications against their signed files and the
@@ -216,24 +216,6 @@ fn fault(
     }
     let departure = survey.terms.departure(command, cluster)?;
     Some(text!("指示が鍵の条件に合いません（{departure}）。", "the order {departure}"))
-}
-
-pub(crate) fn is_irreversible(command: &OrderCommand) -> bool {
-    use OrderCommand::{
-        BindAuthenticator, BindByHandover, BindWithNotice, GenerateNextKeys, InstallCertificate, Rename, SwitchKey,
-    };
-
-    command.ordered_keys().is_some()
-        || matches!(
-            command,
-            Rename { .. }
-                | InstallCertificate { .. }
-                | BindAuthenticator { .. }
-                | BindWithNotice { .. }
-                | BindByHandover { .. }
-                | GenerateNextKeys { .. }
-                | SwitchKey { .. }
-        )
 }
 
 /// Returns true if a verified dossier has an acceptance. One without an officer's word does not cover doubts, which the

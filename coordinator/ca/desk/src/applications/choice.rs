@@ -10,7 +10,7 @@ use warifu_pages::{Explain as _, Text, text};
 use warifu_protocol::{CredentialId, OfficerEntry, OrderCommand, Sha256};
 
 use super::approval_batch::{ApprovalBatch, doubts};
-use super::checks::{Unchecked, change, hold_back_applicants, hold_back_handovers, is_accepted, is_irreversible};
+use super::checks::{Unchecked, change, hold_back_applicants, hold_back_handovers, is_accepted};
 use super::duplicates::moot;
 use super::error::ApplicationError;
 use super::orders::{Agenda, Selection};
@@ -75,7 +75,7 @@ impl Open {
 
     /// Returns true if the order may carry out an application that cannot be read.
     fn is_unsure_of(&self, item: &Item) -> bool {
-        item.command().is_some_and(is_irreversible)
+        item.command().is_some_and(OrderCommand::equips_holder)
             && (self.failure.is_some() || item.credentials().iter().any(|id| self.damaged.contains(id)))
     }
 

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use warifu_facts::applications::{credentials_of, mark_of};
+use warifu_facts::applications::mark_of;
 use warifu_protocol::renewal::NextKeyOrder;
 use warifu_protocol::wire::CredentialState;
 use warifu_protocol::{CredentialId, Enrolment, InboxState, ObjectVersion, OfficerEntry, OrderCommand};
@@ -18,7 +18,7 @@ impl RequestedChanges {
     pub(super) fn of<'a>(orders: impl IntoIterator<Item = &'a OrderFile>) -> Self {
         let mut all = BTreeMap::<_, Vec<_>>::new();
         for part in orders.into_iter().flat_map(parts) {
-            all.entry(credentials_of(&part.0)).or_default().push(part);
+            all.entry(part.0.credentials()).or_default().push(part);
         }
         Self(all)
     }
@@ -28,7 +28,7 @@ impl RequestedChanges {
         let parts = parts(order);
         !order.0.body.command.is_stopping()
             && !parts.is_empty()
-            && parts.iter().all(|part| self.0.get(&credentials_of(&part.0)).is_some_and(|own| own.contains(part)))
+            && parts.iter().all(|part| self.0.get(&part.0.credentials()).is_some_and(|own| own.contains(part)))
     }
 }
 

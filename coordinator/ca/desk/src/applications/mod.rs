@@ -25,7 +25,6 @@ mod survey;
 mod terms;
 
 pub use approval_batch::ApprovalBatch;
-pub(crate) use checks::is_irreversible;
 pub use checks::{Unchecked, hold_back, hold_back_unchecked, hold_back_unverified};
 pub use choice::Choice;
 pub use error::ApplicationError;

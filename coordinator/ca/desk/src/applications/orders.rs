@@ -4,8 +4,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use warifu_application::{Dossier, Leftover, Stage, Task};
 use warifu_facts::applications::{
-    Changes, Need, Obstacle, Pause, cards, carries_out, credentials_of, has_licence, is_cluster_clear, is_handle_of,
-    new_handle, orders_for,
+    Changes, Need, Obstacle, Pause, cards, carries_out, has_licence, is_cluster_clear, is_handle_of, new_handle,
+    orders_for,
 };
 use warifu_pages::notes::{APPLICATION_HELD, APPLICATION_REFUSED, ORDER_SPARE};
 use warifu_pages::{Explain as _, Text, text};
@@ -70,7 +70,7 @@ impl Agenda {
         self.own.retain(|item| is_clear(item.credentials()));
         for order in std::mem::take(&mut self.new) {
             let command = &order.0.body.command;
-            if is_clear(credentials_of(command)) {
+            if is_clear(command.credentials()) {
                 self.new.push(order);
             } else if let OrderCommand::GenerateNextKeys { keys, bits } = command {
                 let keys = Vec::from_iter(keys.iter().filter(|one| !credentials.contains(&one.credential)).cloned());

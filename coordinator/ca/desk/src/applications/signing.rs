@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use warifu_application::{Dossier, Leftover, OfficerVerdict, RegistrarClient, RegistrarError, SignedDecision, Stage};
 use warifu_client::clock::now;
 use warifu_client::keys::OfficerKey;
-use warifu_facts::applications::{Need, credentials_of};
+use warifu_facts::applications::Need;
 use warifu_pages::{Explain as _, Text, text};
 use warifu_protocol::{CredentialId, Sha256};
 
@@ -98,7 +98,7 @@ impl ApprovalBatch {
             }
         }
         for (order, kind, text) in &done.failed {
-            for id in ids(credentials_of(&order.0.body.command)) {
+            for id in ids(order.0.body.command.credentials()) {
                 self.update(id, |row| row.fail(*kind, text.clone()));
             }
         }

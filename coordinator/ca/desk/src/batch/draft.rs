@@ -2,7 +2,7 @@
 
 use warifu_pages::{Explain as _, text};
 use warifu_protocol::directory::{Annotation, Naming, ORDER_ENTRIES_MAX};
-use warifu_protocol::{Note, NoteError, OrderCommand};
+use warifu_protocol::{Note, NoteError, ObjectVersion, OrderCommand};
 
 use super::line::{Line, Status};
 use super::reason::Reason;
@@ -85,14 +85,29 @@ impl<'a> Draft<'a> {
     /// Returns the lines and their orders. Names and notes come last, because a stop must not wait for a leader.
     pub(super) fn finish(mut self) -> (Vec<Line>, Vec<OrderFile>) {
         let (names, notes) = (std::mem::take(&mut self.names), std::mem::take(&mut self.notes));
-        self.share(&names, |names| OrderCommand::RecordNames { names, with_keys: false });
-        self.share(&notes, |notes| OrderCommand::AnnotateAll { notes });
+        self.share(&names, ORDER_ENTRIES_MAX, UNVERSIONED, |names| OrderCommand::RecordNames {
+            names,
+            with_keys: false,
+        });
+        self.share(&notes, ORDER_ENTRIES_MAX, UNVERSIONED, |notes| OrderCommand::AnnotateAll { notes });
         (self.lines, self.orders)
     }
 
-    fn share<T: Clone>(&mut self, entries: &[(usize, T)], command: impl Fn(Vec<T>) -> OrderCommand) {
-        for part in entries.chunks(ORDER_ENTRIES_MAX) {
-            let order = self.desk.draft(command(part.iter().map(|(_, entry)| entry.clone()).collect()), UNVERSIONED);
+    /// Returns the index that the next line gets.
+    pub(super) const fn next_place(&self) -> usize {
+        self.lines.len()
+    }
+
+    /// Adds orders that several lines share. Each entry has the index of its line.
+    pub(super) fn share<T: Clone>(
+        &mut self,
+        entries: &[(usize, T)],
+        per_order: usize,
+        version: ObjectVersion,
+        command: impl Fn(Vec<T>) -> OrderCommand,
+    ) {
+        for part in entries.chunks(per_order) {
+            let order = self.desk.draft(command(part.iter().map(|(_, entry)| entry.clone()).collect()), version);
             part.iter().for_each(|(place, _)| self.lines[*place].orders.push(order.0.body.id));
             self.orders.push(order);
         }

@@ -19,6 +19,7 @@ mod line;
 mod names;
 mod next_keys;
 mod places;
+mod platforms;
 mod reason;
 mod request;
 mod run;

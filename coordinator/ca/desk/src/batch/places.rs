@@ -143,7 +143,10 @@ pub(super) async fn plan_end(draft: &mut Draft<'_>, sites: &Sites, facility: Nam
 }
 
 /// Returns each row's line, and the row unless it is invalid or has the identifier of an earlier one.
-fn distinct<'a, const N: usize>(list: &List, rows: &'a [SheetRow<N>]) -> Vec<(Line, Option<&'a SheetRow<N>>)> {
+pub(super) fn distinct<'a, const N: usize>(
+    list: &List,
+    rows: &'a [SheetRow<N>],
+) -> Vec<(Line, Option<&'a SheetRow<N>>)> {
     let mut first: BTreeMap<String, &SheetRow<N>> = BTreeMap::new();
     let line = |row: &'a SheetRow<N>| {
         let mut line = list.line(row);
@@ -163,7 +166,7 @@ fn distinct<'a, const N: usize>(list: &List, rows: &'a [SheetRow<N>]) -> Vec<(Li
 }
 
 /// Reads the facilities that one column names.
-async fn facilities<const N: usize>(
+pub(super) async fn facilities<const N: usize>(
     sites: &Sites,
     rows: &[SheetRow<N>],
     column: usize,
@@ -177,7 +180,7 @@ fn new_name(cell: &str, known: Option<&str>) -> Result<Option<Note>, Reason> {
     Ok(optional_name(cell)?.filter(|name| known != Some(name.as_str())))
 }
 
-fn parse<T: FromStr<Err: Display>>(what: Text, cell: &str) -> Result<T, Reason> {
+pub(super) fn parse<T: FromStr<Err: Display>>(what: Text, cell: &str) -> Result<T, Reason> {
     cell.to_ascii_lowercase().parse::<T>().map_err(|error| Reason::Value {
         what,
         value: cell.to_owned(),

@@ -148,6 +148,13 @@ messages! {
         FacilityEnded { facility: Name } =>
             "施設 {facility} は廃止されています。",
             "facility {facility} has ended";
+        NoTerminalAsks { facility: Name } =>
+            "施設 {facility} からの登録依頼はありません。医療機関コードを確認し、端末からもう一度依頼してもらってください。",
+            "no terminal of facility {facility} asks to be enrolled: check the facility, and have the terminal ask again";
+        CodeFitsNone { facility: Name } =>
+            "このコードは、施設 {facility} のどの依頼とも一致しません。コードを施設に確認し、端末からもう一度依頼してもらってください。それでも一致しなければ、セキュリティ責任者に報告してください。",
+            "the code fits no request of facility {facility}: have the terminal ask again and its code read out again; if \
+             it still fails, tell a security officer, because a coordinator may have swapped the key";
         TerminalKey =>
             "端末の鍵は Ed25519 か P-256 にしてください。",
             "a terminal's key must be Ed25519 or P-256";

@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 
 use warifu_application::CaRequest;
+use warifu_client::terminal::TerminalCode;
 use warifu_pages::text;
 use warifu_protocol::{Blob, Name, Note};
 use warifu_threshold::rsa::KeySize;
@@ -14,7 +15,7 @@ use super::line::Line;
 use super::run::Batch;
 use super::selection::Holders;
 use super::stops::{self, Stop};
-use super::{bindings, certificates, names, next_keys, places};
+use super::{bindings, certificates, names, next_keys, places, platforms};
 use crate::delivery::{IfUnlisted, join_waiting};
 use crate::orders::{Attachment, OrderError};
 use crate::progress::Activity;
@@ -35,6 +36,10 @@ pub enum BatchRequest {
     Revoke { holders: Holders, reason: Option<Note> },
     /// Enrols terminals from the columns `terminal`, `public_key`, `facility` and optionally `name`.
     Terminals(List),
+    /// Enrols the terminal that has asked for it and shows this code.
+    TerminalByCode { facility: Name, code: TerminalCode, name: Option<Note> },
+    /// Adds the facilities of the column `facility` to a platform, or else withdraws them.
+    PlatformFacilities { client: Name, list: List, are_added: bool },
     /// Enrols facilities from the columns `facility` and optionally `name`.
     Facilities(List),
     /// Records holders' names from the columns `holder`, `kanji` and `kana`.
@@ -89,6 +94,12 @@ impl Desk {
                 stops::plan(&mut draft, sites, Stop::Revoke, &holders, reason.as_ref()).await?;
             }
             BatchRequest::Terminals(list) => places::plan_terminals(&mut draft, sites, &list).await?,
+            BatchRequest::TerminalByCode { facility, code, name } => {
+                platforms::plan_terminal(&mut draft, sites, facility, code, name).await?;
+            }
+            BatchRequest::PlatformFacilities { client, list, are_added } => {
+                platforms::plan_facilities(&mut draft, sites, client, &list, are_added).await?;
+            }
             BatchRequest::Facilities(list) => places::plan_facilities(&mut draft, sites, &list).await?,
             BatchRequest::Names(list) => names::plan(&mut draft, sites, list).await?,
             BatchRequest::NextKeys { holders, size } => {

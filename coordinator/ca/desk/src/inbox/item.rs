@@ -4,7 +4,6 @@ use std::collections::BTreeSet;
 
 use serde::Serialize;
 use warifu_core::registry::may_decline;
-use warifu_facts::applications::credentials_of;
 use warifu_pages::{Explain as _, Text, text};
 use warifu_protocol::{
     ApprovalRule, ClusterRecord, CommandClass, CredentialId, InboxEntry, InboxState, Name, NodeId, Objection,
@@ -159,7 +158,7 @@ impl Item {
     /// Returns the credentials that the order is about.
     #[must_use]
     pub fn credentials(&self) -> Vec<CredentialId> {
-        self.command().map_or_else(|| self.credential.into_iter().collect(), credentials_of)
+        self.command().map_or_else(|| self.credential.into_iter().collect(), OrderCommand::credentials)
     }
 
     /// Returns true if the order needs an approval that this officer can give.

@@ -2,7 +2,9 @@
 
 use std::collections::BTreeSet;
 
+use futures::{StreamExt as _, TryStreamExt as _, stream};
 use warifu_client::clock::now;
+use warifu_protocol::inbox_outline::InboxOutline;
 use warifu_protocol::limits::{INBOX_COMMAND_ORDERS_MAX, INBOX_ORDERS_PER_OFFICER_MAX};
 use warifu_protocol::{InboxEntry, InboxQuery, InboxSelection, InboxState, Reference, Sha256};
 
@@ -14,6 +16,8 @@ use crate::orders::{Desk, InboxFault, OrderError, OrderFile};
 
 /// Pages of one read: a page for every order of ten officers' full inboxes. A coordinator cannot make a read endless.
 const PAGES_MAX: u64 = 10 * INBOX_ORDERS_PER_OFFICER_MAX;
+/// The nodes answer one lookup while this machine verifies another.
+const LOOKUPS_AT_ONCE: usize = 2;
 
 /// The inbox of one cluster.
 #[derive(Clone)]
@@ -92,6 +96,15 @@ impl Inbox {
         block_void_bindings(&mut items);
         self.mark_unfinished(&mut items).await;
         Ok((items, false))
+    }
+
+    /// Lists the orders that the nodes have chosen for a page of the work list.
+    pub async fn list_outlined(&self, outline: &InboxOutline) -> Result<Vec<Item>, OrderError> {
+        let parts = Vec::from_iter(outline.orders.chunks(INBOX_COMMAND_ORDERS_MAX).map(|part| self.find(part)));
+        let mut items = stream::iter(parts).buffered(LOOKUPS_AT_ONCE).try_concat().await?;
+        block_void_bindings(&mut items);
+        self.mark_unfinished(&mut items).await;
+        Ok(items)
     }
 
     /// Returns the orders with these digests that the inbox has, in the given sequence.

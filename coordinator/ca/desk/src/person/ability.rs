@@ -8,8 +8,9 @@ use warifu_protocol::{ClusterRecord, CommandClass, UnixMillis};
 
 use super::details::CredentialDetails;
 use crate::crl_block::CrlBlock;
+use crate::inbox::Item;
 use crate::orders::resumption::obstacle;
-use crate::work::Party;
+use crate::work::{Party, turn_of_card};
 
 /// The answer to the first question of whoever takes her call.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -26,15 +27,21 @@ pub enum Ability {
 }
 
 impl CredentialDetails {
-    /// Judges by what the sites have signed of her, and by a coordinator's `status` of the cluster.
+    /// Judges by what the sites have signed of her, and by a coordinator's `status` of the cluster and her `open_orders`.
     #[must_use]
-    pub fn ability(&self, status: Option<&StatusAnswer>, cluster: &ClusterRecord, now: UnixMillis) -> Ability {
+    pub fn ability(
+        &self,
+        status: Option<&StatusAnswer>,
+        open_orders: &[Item],
+        cluster: &ClusterRecord,
+        now: UnixMillis,
+    ) -> Ability {
         let unknown = |reason| Ability::Unknown { reason };
         let Some(history) = self.person.as_ref().and_then(|person| person.history_of(self.credential.credential))
         else {
             return unknown(text!("拠点が応答しません。", "The sites do not answer."));
         };
-        if let Some((reason, by)) = own_obstacle(history, cluster, now) {
+        if let Some((reason, by)) = own_obstacle(history, open_orders, cluster, now) {
             return Ability::Cannot { reason, by };
         }
         match status {
@@ -60,6 +67,7 @@ impl CredentialDetails {
 
 fn own_obstacle(
     history: &CredentialHistory,
+    open_orders: &[Item],
     cluster: &ClusterRecord,
     now: UnixMillis,
 ) -> Option<(Text, Option<Party>)> {
@@ -67,6 +75,7 @@ fn own_obstacle(
     let renewers = || match history.keys.keys.next.map(|next| next.generated) {
         None => officers(CommandClass::NextKey),
         Some(None) => Party::Nobody,
+        Some(Some(_)) if history.keys.is_next_backed_up == Some(false) => Party::Administrators,
         Some(Some(_)) => officers(CommandClass::InstallCertificate),
     };
     let (reason, by) = match holder.state {
@@ -100,7 +109,7 @@ fn own_obstacle(
                 Party::Nobody,
             ),
             reason if !holder.suspended_cards.is_empty() => (reason, officers(CommandClass::Resume)),
-            reason => (reason, Party::Holder),
+            reason => (reason, turn_of_card(open_orders, cluster).unwrap_or(Party::Holder)),
         },
     };
     Some((reason, Some(by)))

@@ -1,5 +1,6 @@
 //! The desk against coordinators that serve the cluster in memory, truly or not.
 
+mod clients;
 mod coordinator;
 mod crl_sets;
 mod delivery;

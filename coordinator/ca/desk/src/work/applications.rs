@@ -12,7 +12,7 @@ use super::approvals;
 use super::danger::danger_of;
 use super::row::{Party, Row, Target, Urgency};
 use super::topic::Topic;
-use crate::applications::{is_irreversible, may_be_replayed, purpose};
+use crate::applications::{may_be_replayed, purpose};
 use crate::inbox::Item;
 
 /// The time for officers to accept or refuse an application.
@@ -220,7 +220,7 @@ impl Case {
 pub(super) fn may_be_step(command: &OrderCommand) -> bool {
     match command {
         OrderCommand::Annotate { note, .. } => Dossier::is_note(note),
-        other => is_irreversible(other) || matches!(other, OrderCommand::RecordNames { .. }),
+        other => other.may_serve_application(),
     }
 }
 

@@ -24,6 +24,10 @@ pub(super) fn row(batch: &[&Item], holders: &BTreeMap<CredentialId, HolderRow>, 
     let count = (people > 1).then(|| text!("加入者 {people} 名", "{people} holders"));
     let (by, is_ready) = turn(batch, cluster);
     let commands = || batch.iter().filter_map(|item| item.command());
+    let client = commands().find_map(|command| match command {
+        OrderCommand::ChangeClient(change) => Some(Text::alike(change.client.to_string())),
+        _ => None,
+    });
     let first = batch[0].credentials().first().and_then(|credential| holders.get(credential));
     let urgency = if commands().any(OrderCommand::is_stopping) {
         Urgency::Stop
@@ -37,7 +41,7 @@ pub(super) fn row(batch: &[&Item], holders: &BTreeMap<CredentialId, HolderRow>, 
         target: Target::Batch(batch[0].batch),
         person: person(batch[0], holders),
         owed: Text::new(ja.join(" + "), en.join(" + ")),
-        details: count.into_iter().chain(status(batch)).collect(),
+        details: count.into_iter().chain(client).chain(status(batch)).collect(),
         by,
         since: Some(batch[0].posted_at),
         due: batch.iter().map(|item| item.not_after).min(),
@@ -79,6 +83,12 @@ pub(super) fn turn(items: &[&Item], cluster: &ClusterRecord) -> (Party, bool) {
         None => Party::Unknown,
     };
     (party, false)
+}
+
+/// Returns those whom an open order for a holder's card waits for, if she has one.
+pub(crate) fn turn_of_card(open_orders: &[Item], cluster: &ClusterRecord) -> Option<Party> {
+    let bindings = Vec::from_iter(open_orders.iter().filter(|item| duties(item).contains(&Duty::NoCard)));
+    (!bindings.is_empty()).then(|| turn(&bindings, cluster).0)
 }
 
 /// Returns true if an officer must look into the order, because no signature advances it.

@@ -20,7 +20,7 @@ pub struct Unread {
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Count {
     Exactly(u64),
-    /// Holders were counted but not read, and the row of an application or an order may stand for some of them.
+    /// Holders or orders were counted but not read, and the row of an application or an order may stand for some of them.
     AtMost(u64),
     /// A source has failed, or has not counted all its rows.
     AtLeast(u64),
@@ -51,13 +51,18 @@ impl WorkList {
     /// Counts all rows.
     #[must_use]
     pub fn total(&self) -> Count {
-        let of_holders = self.count_unread(|one| matches!(one.topic, Topic::Holders(_)));
-        let certain =
-            self.count_unread(|one| !matches!(one.topic, Topic::Holders(_))).saturating_add(self.rows.len() as u64);
-        match (self.gaps.iter().any(is_uncounted), of_holders) {
-            (false, 1..) => Count::AtMost(certain.saturating_add(of_holders)),
+        let uncertain = self.count_unread(|one| self.may_count_twice(one.topic));
+        let certain = self.count_unread(|one| !self.may_count_twice(one.topic)).saturating_add(self.rows.len() as u64);
+        match (self.gaps.iter().any(is_uncounted), uncertain) {
+            (false, 1..) => Count::AtMost(certain.saturating_add(uncertain)),
             (may_be_more, _) => Count::of(certain, may_be_more),
         }
+    }
+
+    /// Returns true if other rows may stand for some unread ones of this topic.
+    fn may_count_twice(&self, topic: Topic) -> bool {
+        let is_decided = |one: &Unread| one.topic == Topic::Applications && one.by == Party::Unknown;
+        matches!(topic, Topic::Holders(_)) || (topic == Topic::Approvals && self.unread.iter().any(is_decided))
     }
 
     /// Counts the rows of a topic. If the sites have sent only some, it counts the holders who have that duty.
@@ -72,6 +77,10 @@ impl WorkList {
                 self.count_unread(|one| one.topic == wanted).saturating_add(read as u64)
             }
         };
+        let has_unread = self.unread.iter().any(|one| one.topic == wanted);
+        if wanted == Topic::Approvals && has_unread && self.may_count_twice(wanted) && !may_be_more {
+            return Count::AtMost(number);
+        }
         Count::of(number, may_be_more)
     }
 

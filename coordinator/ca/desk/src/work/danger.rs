@@ -3,10 +3,11 @@
 use warifu_pages::{Text, text};
 use warifu_pki::Certificate;
 use warifu_protocol::canonical::sha256;
+use warifu_protocol::clients::{ClientAction, ClientChange, OrderedRole};
 use warifu_protocol::stop_reason::CredentialStop;
 use warifu_protocol::{AnchorEntry, ClusterRecord, OrderCommand, Sha256};
 
-/// Returns a warning if the order destroys a key, pins a CA, or changes the cluster itself.
+/// Returns a warning if the order destroys a key, pins a CA, admits a client that reads all holders, or changes the cluster itself.
 #[must_use]
 pub fn danger_of(command: &OrderCommand, cluster: &ClusterRecord) -> Option<Text> {
     let is_destroyed_later = cluster.policy.destroy_after_revocation_millis.is_some();
@@ -28,6 +29,14 @@ pub fn danger_of(command: &OrderCommand, cluster: &ClusterRecord) -> Option<Text
                 "It pins a CA. Confirm the fingerprint with that CA: {new}"
             ));
         }
+    }
+    if let OrderCommand::ChangeClient(ClientChange { action: ClientAction::Admit { role, key, .. }, .. }) = command
+        && role.admission_class() != OrderedRole::Platform.admission_class()
+    {
+        return Some(text!(
+            "全加入者を閲覧できるクライアントです。鍵のハッシュを持ち主に確認してください：{key}",
+            "It lets a client read all holders. Confirm the key's hash with its owner: {key}"
+        ));
     }
     command
         .class()

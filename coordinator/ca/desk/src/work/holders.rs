@@ -64,6 +64,7 @@ pub(super) fn row(
         Step::NextKey => Party::approving(cluster, &[CommandClass::NextKey]),
         Step::Destruction if history.destroy_at.is_none() => Party::approving(cluster, &[CommandClass::Destroy]),
         Step::Destruction | Step::Generation | Step::Binding => Party::Nobody,
+        Step::Backup => Party::Administrators,
         Step::Revocation | Step::Hold => Party::Ca,
         Step::Resumption => Party::approving(cluster, &[CommandClass::Resume]),
         Step::Retirement => Party::approving(cluster, &[CommandClass::Revoke]),
@@ -138,6 +139,9 @@ fn next_step(duty: Duty, history: &CredentialHistory, block: Option<&CrlBlock>) 
                 }
             },
             Some(None) => (Step::Generation, text!("次の鍵の生成", "Generate the next key")),
+            Some(Some(_)) if keys.is_next_backed_up == Some(false) => {
+                (Step::Backup, text!("次の鍵のバックアップ", "Back up the next key"))
+            }
             Some(Some(_)) => (Step::Switch, text!("次の鍵への切り替え", "Switch to the next key")),
         },
         Duty::Revocation => (Step::Revocation, text!("証明書の失効", "Revoke the certificate")),

@@ -2,14 +2,16 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use warifu_application::{CaRequest, Dossier, LicenceRow, UnsentNotice};
+use warifu_application::{CaRequest, CaTask, Dossier, LicenceRow, UnsentNotice};
 use warifu_facts::applications::carries_out;
+use warifu_pages::Text;
 use warifu_protocol::credential_history::{DueRow, Duty};
 use warifu_protocol::stop_reason::StopRecord;
 use warifu_protocol::{ClusterRecord, CommandClass, CredentialId, NodeId, Sha256, UnixMillis};
 
 use super::applications::{Case, deciders, may_be_step, unused_row};
 use super::count::Unread;
+use super::orders::OtherBatches;
 use super::row::{Party, Row, Urgency};
 use super::topic::{Gap, Topic};
 use super::{approvals, holders, registrar, stops};
@@ -43,6 +45,7 @@ pub(super) struct Sources {
     pub(super) unused: Vec<Dossier>,
     /// The open orders and the latest that have ended, the oldest first.
     pub(super) items: Vec<Item>,
+    pub(super) other_batches: OtherBatches,
     /// The holders whom those orders name first.
     pub(super) names: BTreeMap<CredentialId, HolderRow>,
     pub(super) duties: Vec<(Duty, DueRow)>,
@@ -58,7 +61,7 @@ pub(super) struct Sources {
 
 impl WorkList {
     /// One piece of work gets one row: an application stands for its orders, and both stand for the duties that they meet.
-    pub(super) fn derive(sources: Sources, cluster: &ClusterRecord, now: UnixMillis) -> Self {
+    pub(super) fn derive(mut sources: Sources, cluster: &ClusterRecord, now: UnixMillis) -> Self {
         let mut rows = Rows { unread: sources.other_decided.iter().copied().collect(), ..Rows::default() };
         rows.add_applications(&sources, cluster);
         rows.all.extend(sources.unused.iter().filter_map(unused_row));
@@ -77,7 +80,14 @@ impl WorkList {
             ..0,
             licences.chain(sources.missed_stops.iter().map(|(node, count)| stops::site_row(*node, *count))),
         );
+        let OtherBatches { count: other_batches, next } = sources.other_batches;
+        if other_batches > 0 {
+            let read = rows.all.iter().filter(|row| row.topic == Topic::Approvals).count() as u64;
+            let total = Some(other_batches.saturating_add(read));
+            sources.gaps.push(Gap::More { topic: Topic::Approvals, total, next });
+        }
         let others = [
+            (Topic::Approvals, other_batches, Party::Unknown),
             (Topic::Licences, sources.other_withdrawn, Party::approving(cluster, &[CommandClass::Suspend])),
             (Topic::Applications, sources.other_undecided, deciders(cluster)),
             (Topic::Applications, sources.other_decided.len() as u64, Party::Unknown),
@@ -157,13 +167,20 @@ impl Rows {
 
     fn add_duties(&mut self, sources: &Sources, cluster: &ClusterRecord, now: UnixMillis) {
         let mut targets = BTreeSet::new();
+        let mut revocations = BTreeMap::<CredentialId, Vec<Text>>::new();
+        for request in sources.ca_requests.iter().filter(|one| matches!(one.task, CaTask::Revocation { .. })) {
+            revocations.entry(request.credential).or_default().push(request.text());
+        }
         for (duty, found) in &sources.duties {
             // No card can be bound during a suspension, which has a row of its own.
             if *duty == Duty::NoCard && found.history.keys.holder.suspended_by_order {
                 continue;
             }
             let reasons = sources.reasons.get(&found.history.keys.holder.credential);
-            let row = holders::row(*duty, found, reasons.map(|reasons| &**reasons), cluster, now);
+            let mut row = holders::row(*duty, found, reasons.map(|reasons| &**reasons), cluster, now);
+            if *duty == Duty::Revocation {
+                row.details.extend(revocations.remove(&found.history.keys.holder.credential).unwrap_or_default());
+            }
             if let Some(place) = self.meeting.get(&(found.history.keys.holder.credential, *duty)) {
                 let other = &mut self.all[*place];
                 other.due = other.due.into_iter().chain(row.due).min();

@@ -14,6 +14,7 @@ mod danger;
 mod holders;
 mod list;
 mod officers;
+mod orders;
 mod reader;
 mod registrar;
 mod row;
@@ -22,6 +23,7 @@ mod stops;
 mod tests;
 mod topic;
 
+pub(crate) use approvals::turn_of_card;
 pub use count::{Count, Unread};
 pub use danger::danger_of;
 pub use list::WorkList;

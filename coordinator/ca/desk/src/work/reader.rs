@@ -21,7 +21,7 @@ use super::applications::Case;
 use super::count::Unread;
 use super::list::{Sources, WorkList};
 use super::topic::{Gap, Place, Topic};
-use super::{holders, officers};
+use super::{holders, officers, orders};
 use crate::applications::ApplicationError;
 use crate::directory::{CARD_NOTICE_MILLIS, HolderRow, Lookup, look_up};
 use crate::facts::Fact;
@@ -30,8 +30,6 @@ use crate::orders::{Desk, OrderError};
 
 /// A bounded list asks for no further page of unused certificates once it has this many.
 const UNUSED_MAX: usize = 100;
-/// The inbox's latest changes in which a declined order is looked for. An approval batch finds an older one too.
-const RECENT_CHANGES: u64 = 512;
 /// The time for one source of a bounded list.
 const DEADLINE: Duration = Duration::from_secs(10);
 /// The time for one source of a whole list, which may have 100,000 rows.
@@ -40,8 +38,7 @@ const WHOLE_DEADLINE: Duration = Duration::from_secs(1_800);
 /// The part of the list that is read.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Extent {
-    /// The most urgent rows of each topic, and the number of the others. Its cost grows with the open orders, any of which may
-    /// be a stop, but not with the number of holders or applications.
+    /// The most urgent rows of each topic, and the number of the others. A backlog hardly adds to its cost.
     First,
     /// More rows of one topic, from its start or after a place.
     Only(Topic, Option<Place>),
@@ -86,8 +83,8 @@ impl Extent {
 impl WorkList {
     /// Reads the list. It cannot fail: [`Self::gaps`] names what could not be read.
     pub async fn read(desk: &Desk, registrar: Option<&RegistrarClient>, extent: Extent) -> Self {
-        let (orders, dossiers, unused, pages, withdrawn, missed, requests, unsent) = tokio::join!(
-            extent.ask(recent_orders(desk).boxed()),
+        let (inbox, dossiers, unused, pages, withdrawn, missed, requests, unsent) = tokio::join!(
+            extent.ask(Inbox::open(desk).boxed()),
             extent.ask(open_applications(registrar, extent).boxed()),
             extent.ask(unused_certificates(registrar, extent).boxed()),
             extent.ask(due_pages(desk, extent).boxed()),
@@ -98,22 +95,30 @@ impl WorkList {
         );
         let mut sources = Sources::default();
         sources.take_duties(&extent.duties(), pages);
-        match extent.ask(stop_reasons(desk, &sources.duties).boxed()).await {
-            Ok(reasons) => sources.reasons = reasons,
-            Err(cause) => sources.gaps.push(Gap::Sites(cause)),
-        }
         sources.take_applications(dossiers);
         sources.take_unused(unused);
         sources.take_withdrawn(withdrawn);
         sources.ca_requests = sources.rows_of(Topic::CaRequests, requests);
         sources.unsent = sources.rows_of(Topic::Notices, unsent);
+        let query = sources.outline_query(extent);
+        let read_orders = async {
+            let inbox = inbox?;
+            let read = extent.ask(orders::read(&inbox, extent, query).boxed()).await?;
+            Ok((inbox, read))
+        };
+        let (orders, reasons) = tokio::join!(read_orders, extent.ask(stop_reasons(desk, &sources.duties).boxed()));
+        match reasons {
+            Ok(reasons) => sources.reasons = reasons,
+            Err(cause) => sources.gaps.push(Gap::Sites(cause)),
+        }
         match missed {
             Ok(missed) => sources.missed_stops = missed,
             Err(_) if sources.gaps.iter().any(|gap| matches!(gap, Gap::Sites(_))) => {}
             Err(cause) => sources.gaps.push(Gap::Stops(cause)),
         }
         let cluster = match orders {
-            Ok((inbox, items)) => {
+            Ok((inbox, (items, other_batches))) => {
+                sources.other_batches = other_batches;
                 // The sites are asked after the inbox, so an order that is applied meanwhile is not asked for again.
                 let (steps, names) = tokio::join!(
                     extent.ask(find_needs(&inbox, registrar, &mut sources.cases).boxed()),
@@ -215,13 +220,6 @@ impl Sources {
         let case = |dossier| Case { dossier, need: None, key_class: CommandClass::Import };
         self.cases = page.applications.into_iter().map(case).collect();
     }
-}
-
-async fn recent_orders(desk: &Desk) -> Result<(Inbox, Vec<Item>), OrderError> {
-    let inbox = Inbox::open(desk).await?;
-    let (mut items, _) = inbox.list_recent(RECENT_CHANGES).await?;
-    items.sort_by_key(|item| item.posted_at);
-    Ok((inbox, items))
 }
 
 async fn open_applications(

@@ -55,6 +55,8 @@ pub enum Step {
     Generation,
     Certificate,
     NextKey,
+    /// The sites' administrators back up the next key.
+    Backup,
     Switch,
     /// An officer installs the certificates that the registrar has got from the CA.
     Installation,

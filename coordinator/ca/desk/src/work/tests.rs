@@ -4,6 +4,7 @@ use serde_json::json;
 use warifu_application::{Dossier, DossierPage, Doubt, Queue, Stage, Task, UnusedCertificate};
 use warifu_facts::applications::{Need, Obstacle};
 use warifu_pages::Text;
+use warifu_protocol::clients::{ClientAction, ClientChange, OrderedRole};
 use warifu_protocol::credential_history::{DuePage, DuePlace, Duty};
 use warifu_protocol::{
     AnchorKind, ApprovalRule, AuthenticatorKind, Binding, ClusterRecord, CommandClass, CredentialId, Enrolment,
@@ -13,6 +14,7 @@ use warifu_testkit::{Ca, DAY, NOW, Officers, name, order_body, unapproved};
 
 use super::applications::Case;
 use super::list::Sources;
+use super::orders::OtherBatches;
 use super::{Count, Gap, Topic, Urgency, WorkList};
 use crate::inbox::Item;
 
@@ -221,7 +223,13 @@ fn a_doubt_a_new_ca_or_a_destruction_is_never_routine() {
         assert_eq!(is_routine(&cluster(), cases, vec![keys(1)]), expected);
     }
     let anchors = vec![Ca::named(AnchorKind::HpkiSigning, "Successor").anchor()];
+    let admit = |role| {
+        let action = ClientAction::Admit { role, key: [1; 32].into(), facilities: Vec::new() };
+        OrderCommand::ChangeClient(ClientChange { client: name("new"), action })
+    };
     for (command, destroys_after, expected) in [
+        (admit(OrderedRole::Platform), None, true),
+        (admit(OrderedRole::Desk), None, false),
         (OrderCommand::Revoke { credential: ID }, None, true),
         (OrderCommand::Revoke { credential: ID }, Some(DAY), false),
         (OrderCommand::Destroy { credential: ID }, None, false),
@@ -233,4 +241,28 @@ fn a_doubt_a_new_ca_or_a_destruction_is_never_routine() {
         cluster.policy.destroy_after_revocation_millis = destroys_after;
         assert_eq!(is_routine(&cluster, Vec::new(), vec![posted(command.clone())]), expected, "{command:?}");
     }
+}
+
+#[test]
+fn unread_orders_are_counted_exactly_unless_unread_applications_may_stand_for_them() {
+    for (other_decided, expected) in [(Vec::new(), Count::Exactly(7)), (vec![ID], Count::AtMost(7))] {
+        let other_batches = OtherBatches { count: 7, next: None };
+        let list = WorkList::derive(Sources { other_batches, other_decided, ..Sources::default() }, &cluster(), NOW);
+        assert_eq!(list.count_of(Topic::Approvals), expected);
+    }
+}
+
+#[test]
+fn a_row_names_the_client_of_its_order() {
+    let change = ClientChange { client: name("sakura"), action: ClientAction::Remove { role: OrderedRole::Portal } };
+    let sources = Sources { items: vec![posted(OrderCommand::ChangeClient(change))], ..Sources::default() };
+    assert_eq!(WorkList::derive(sources, &cluster(), NOW).rows[0].details[0].ja, "sakura");
+}
+
+#[test]
+fn only_an_order_that_gives_her_a_card_takes_the_turn_from_the_holder() {
+    let (credential, card) = (ID, [1; 32].into());
+    let turn = |command| super::turn_of_card(&[posted(command)], &cluster()).map(|party| party.text().en);
+    assert_eq!(turn(OrderCommand::ResumeBinding { credential, card }).as_deref(), Some("security-2"));
+    assert_eq!(turn(OrderCommand::UnbindAuthenticator { credential, card }), None);
 }

@@ -62,7 +62,7 @@ impl Topic {
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Place {
     Duty(DuePlace),
-    /// The registrar's `next`.
+    /// The `next` of the registrar, or of the inbox's outline.
     Queue(i64),
 }
 
@@ -153,7 +153,7 @@ impl Gap {
                 match total
                     .map(|total| if matches!(topic, Topic::Holders(_)) { counted(total) } else { total.to_string() })
                 {
-                    Some(total) if *topic == Topic::Applications => {
+                    Some(total) if matches!(topic, Topic::Applications | Topic::Approvals) => {
                         text!(
                             "{ja}：全 {total} 件のうち、一部だけを表示しています。",
                             "{en}: only some of {total} are listed."

@@ -27,6 +27,6 @@ pub use needs::{Changes, Need, Pause, Rules, need};
 pub use next_key::{is_handle_of, mark_of, new_handle};
 pub use observed::{Observed, is_listed, observe, open_entries, read_entries};
 pub use obstacle::Obstacle;
-pub use orders::{carries_out, credentials_of, orders_for};
+pub use orders::{carries_out, orders_for};
 pub use revoked::{earlier_revocation, note_revocation};
 pub use withdrawal::{is_cluster_clear, leftovers};

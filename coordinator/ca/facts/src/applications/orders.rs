@@ -3,7 +3,7 @@
 use warifu_application::{Application, Dossier, Doubt, Issued, Leftover};
 use warifu_protocol::directory::Naming;
 use warifu_protocol::wire::CredentialState;
-use warifu_protocol::{CertificateHash, CredentialId, ObjectVersion, OrderCommand};
+use warifu_protocol::{CertificateHash, ObjectVersion, OrderCommand};
 
 use super::name::{is_named, verified_name};
 use super::needs::{Changes, Need, has_ended};
@@ -112,7 +112,7 @@ fn withdrawal(
 #[must_use]
 pub fn carries_out(command: &OrderCommand, dossier: &Dossier) -> bool {
     let application = &dossier.application;
-    credentials_of(command).contains(&application.binding.credential)
+    command.credentials().contains(&application.binding.credential)
         && match command {
             OrderCommand::Annotate { note, .. } => dossier.possible_notes().contains(note),
             OrderCommand::RecordNames { .. } => *command == names(dossier),
@@ -128,17 +128,4 @@ pub fn carries_out(command: &OrderCommand, dossier: &Dossier) -> bool {
             | OrderCommand::BindByHandover { binding, .. } => *binding == application.binding,
             _ => command.ordered_keys().is_some(),
         }
-}
-
-/// Returns the credentials that an order is about.
-#[must_use]
-pub fn credentials_of(command: &OrderCommand) -> Vec<CredentialId> {
-    let named = |naming: &Naming| if let Naming::Holder { credential, .. } = naming { Some(*credential) } else { None };
-    match (command, command.ordered_keys()) {
-        (_, Some(enrolments)) => enrolments.iter().map(|enrolment| enrolment.credential).collect(),
-        (OrderCommand::GenerateNextKeys { keys, .. }, _) => keys.iter().map(|one| one.credential).collect(),
-        (OrderCommand::AnnotateAll { notes }, _) => notes.iter().map(|note| note.credential).collect(),
-        (OrderCommand::RecordNames { names, .. }, _) => names.iter().filter_map(named).collect(),
-        _ => command.credential().into_iter().collect(),
-    }
 }

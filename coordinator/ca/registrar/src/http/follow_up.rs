@@ -24,13 +24,18 @@ pub(super) async fn contact(
     Ok(Json(ContactAnswer { contact }))
 }
 
-/// Lists the notices for which the command has failed, oldest first.
+/// Lists the notices for which the command has failed, oldest first. They have contacts, so the request is logged.
 #[utoipa::path(get, path = "/v1/unsent-notices", tag = "desk",
     params(("after" = Option<i64>, Query, description = "`next` of the previous page.")),
     responses((status = 200, description = "The request succeeded.", body = UnsentNotices), Failure))]
-pub(super) async fn unsent_notices(State(registrar): App, _: Desk, page: Page) -> Reply<UnsentNotices> {
+pub(super) async fn unsent_notices(State(registrar): App, Desk(client): Desk, page: Page) -> Reply<UnsentNotices> {
     let after = page.map_err(malformed)?.0.after;
-    registrar.store(|store| store.unsent(after)).map(Json)
+    let unsent = registrar.store(|store| store.unsent(after))?;
+    let contacts = unsent.notices.iter().filter(|notice| notice.contact.is_some()).count();
+    if contacts > 0 {
+        tracing::info!(contacts, %client, "sent the contacts of unsent notices");
+    }
+    Ok(Json(unsent))
 }
 
 #[derive(Deserialize)]

@@ -4,6 +4,7 @@ mod by_agent;
 mod credential;
 mod handover;
 mod login;
+mod request;
 pub(super) mod roster;
 mod serve;
 mod sessions;
@@ -14,7 +15,7 @@ use std::path::PathBuf;
 use serde::Serialize;
 use warifu_client::files;
 use warifu_client::keys::{KeyKind, TerminalKey};
-use warifu_client::terminal::{SessionFile, TerminalError, close};
+use warifu_client::terminal::{SessionFile, TerminalCode, TerminalError, close};
 use warifu_desk::batch::{BatchRequest, List};
 use warifu_desk::directory::terminals;
 use warifu_pki::Certificate;
@@ -24,6 +25,7 @@ use self::by_agent::sign_by_agent;
 use self::credential::{CredentialArgs, credential};
 use self::handover::{CancelCardArgs, HandoverArgs, cancel_card, handover};
 use self::login::{LoginArgs, login};
+use self::request::{RequestArgs, request};
 use self::serve::{ServeArgs, serve};
 pub(crate) use self::sessions::sessions_table;
 use self::sessions::{SessionsArgs, sessions};
@@ -44,18 +46,29 @@ pub(crate) enum TerminalCommand {
         #[arg(long)]
         p256: bool,
     },
+    /// Ask the CA to enrol this terminal, and show the code that its desk needs
+    #[command(after_help = "The code stays the same if you ask again.\n\n\
+        Examples:\n  \
+        warifu terminal request --agent agent.toml\n  \
+        warifu terminal request --facility 1310000001 --terminal-key terminal.key --genesis genesis.toml")]
+    Request(Box<RequestArgs>),
     /// Enrol a terminal at a facility, or a list of terminals (for officers)
     #[command(after_help = "A list has the columns `terminal`, `public_key`, `facility` and optionally `name`.\n\n\
         Examples:\n  \
+        warifu terminal enrol --code 7Q0M-1ZKD-94XW-B3TR-H6AE --facility 1310000001 \\\n    \
+        --genesis genesis.toml --approve-with op-1.key\n  \
         warifu terminal enrol --terminal 5b20... --public-key ed25519:c4a1... --facility 1310000001 \\\n    \
         --genesis genesis.toml --order-out terminal.json\n  \
         warifu terminal enrol --list terminals.csv --genesis genesis.toml --approve-with op-1.key")]
     Enrol {
+        /// The code that `warifu terminal request` has shown at the facility
+        #[arg(long, conflicts_with_all = ["list", "terminal", "public_key"])]
+        code: Option<TerminalCode>,
         /// Terminal ID, as printed by `warifu terminal new-key`
-        #[arg(long, required_unless_present = "list", conflicts_with = "list")]
+        #[arg(long, required_unless_present_any = ["list", "code"], conflicts_with = "list")]
         terminal: Option<TerminalId>,
         /// Terminal's public key, as printed by `warifu terminal new-key`
-        #[arg(long, required_unless_present = "list", conflicts_with = "list")]
+        #[arg(long, required_unless_present_any = ["list", "code"], conflicts_with = "list")]
         public_key: Option<PublicKey>,
         /// ID of the facility that the terminal belongs to
         #[arg(long, required_unless_present = "list", conflicts_with = "list")]
@@ -164,12 +177,16 @@ pub(crate) async fn run(command: TerminalCommand, console: Console) -> Result<()
             let new = NewTerminal { terminal: key.terminal, key: key.public() };
             console.data(&new, || {
                 format!(
-                    "terminal {}\nkey      {}\nnext, an officer runs: warifu terminal enrol --terminal {} \
-                     --public-key {} --facility FACILITY --genesis FILE",
+                    "terminal {}\nkey      {}\nnext, ask to be enrolled with `warifu terminal request`, or have an \
+                     officer run: warifu terminal enrol --terminal {} --public-key {} --facility FACILITY --genesis FILE",
                     new.terminal, new.key, new.terminal, new.key
                 )
             });
             Ok(())
+        }
+        TerminalCommand::Request(args) => request(*args, console).await,
+        TerminalCommand::Enrol { code: Some(code), facility: Some(facility), name, batch, order, .. } => {
+            batch.run(BatchRequest::TerminalByCode { facility, code, name }, &order, console).await
         }
         TerminalCommand::Enrol {
             terminal: Some(terminal),
@@ -190,7 +207,7 @@ pub(crate) async fn run(command: TerminalCommand, console: Console) -> Result<()
                 }
                 error => error,
             }),
-        TerminalCommand::Enrol { terminal, public_key, facility, name, list, batch, order } => {
+        TerminalCommand::Enrol { terminal, public_key, facility, name, list, batch, order, .. } => {
             let row = [
                 ("terminal", terminal.map(|id| id.to_string())),
                 ("public_key", public_key.map(|key| key.to_string())),

@@ -9,7 +9,6 @@ use warifu_client::clock::now;
 use warifu_client::keys::OfficerKey;
 use warifu_console::ConsoleConfig;
 use warifu_desk::applications::{ApprovalBatch, Choice, Outcome, RowState, hold_back_unverified};
-use warifu_desk::facts::applications::credentials_of;
 use warifu_desk::inbox::{Item, Scope};
 use warifu_desk::orders::OrderFile;
 use warifu_desk::{NewKeys, Progress, Request, Silent};
@@ -205,7 +204,7 @@ async fn a_refusal_concerns_only_its_row(office: &Office, dossiers: &[Dossier]) 
 async fn an_unticked_applicant_gets_no_signature() -> anyhow::Result<()> {
     let (mut office, dossiers) = Office::with_applications(2).await?;
     let keys = |approval_batch: ApprovalBatch| {
-        Vec::from_iter(approval_batch.orders().iter().map(|order| credentials_of(&order.0.body.command)))
+        Vec::from_iter(approval_batch.orders().iter().map(|order| order.0.body.command.credentials()))
     };
     let [first, second] = [0, 1].map(|place| dossiers[place].status.credential);
     office.change_setting(DEALT, AT_SITES).await?;

@@ -116,6 +116,10 @@ async fn she_is_reminded_once_though_the_mail_fails_at_first() -> anyhow::Result
     let ends = async || anyhow::Ok(inbox.sites().keys_of(credential).await?.holder.certificate_ends);
     until("it is installed", async || Ok(ends().await? <= Some(short.not_after))).await?;
     ensure_eq!(office.desk.contact(credential).await?, contact);
+    let mut browser = office.console_at(OPERATORS[0], &format!("/holders/{credential}?lang=en")).await?;
+    ensure!(!browser.page.contains("own@example.jp"), "a reading is logged, so the page does not ask by itself");
+    browser.open(&format!("/holders/{credential}?contact=show"))?;
+    ensure_contains!(browser.page, "own@example.jp");
     let portal = office.files.connection(cluster, LocalCluster::CLIENT_CLINIC);
     ensure!(warifu_application::RegistrarClient::new(&portal)?.contact(credential).await.is_err());
     ensure!(!office.desk.unsent_notices(0).await?.has_command);
@@ -125,6 +129,7 @@ async fn she_is_reminded_once_though_the_mail_fails_at_first() -> anyhow::Result
     office.turn_notices_on().await?;
     until("both have failed", async || Ok(office.desk.unsent_notices(0).await?.total == 2)).await?;
     ensure_eq!(office.owed("notice")?, ["Pass on a notice that was not sent"; 2]);
+    ensure!(office.lines("registrar.log", "sent the contacts of unsent notices") > 0);
     fs::remove_dir(&mailbox)?;
     until("both are sent", async || Ok(office.desk.unsent_notices(0).await?.total == 0)).await?;
     office.run.cluster.order(OrderCommand::Suspend { credential }, None).await?;
@@ -159,7 +164,9 @@ async fn a_revocation_by_two_operators_reaches_the_ca_once_and_is_a_doubt_later(
     let sent =
         office.request("it is sent", |one| matches!(one.task, CaTask::Revocation { sent_at: Some(_), .. })).await?;
     let CaTask::Revocation { serial, .. } = sent.task else { anyhow::bail!("{sent:?}") };
-    office.output("registrar requests")?.out_has("its CRL is awaited")?;
+    for command in ["registrar requests", "work"] {
+        office.output(command)?.out_has("its CRL is awaited")?;
+    }
     office.tells("revoked", "holder").await?;
     office.revoke_certificate(&serial).await?;
     office.requests_are_closed().await?;

@@ -29,7 +29,9 @@ use crate::cluster::commands::Ended;
 use crate::cluster::{READY, Running, running};
 
 /// The coordinator's routes that no workflow calls, each with the reason why it needs no lies here.
-const OTHER_ROUTES: [(&[&str], &str); 7] = [
+const OTHER_ROUTES: [(&[&str], &str); 9] = [
+    (&[paths::INBOX_OUTLINE], "it only chooses the rows that are shown"),
+    (&[paths::TERMINAL_REQUESTS_OF], "forged in `warifu_desk::tests::clients`"),
     (&[paths::ORIGINS], "forged in `warifu_desk::tests::origins`, which need not wait for a key"),
     (&[paths::SESSIONS, paths::CRLS, paths::OFFICERS, paths::CONSENT_RULE, paths::OPENAPI], "display only"),
     (&[paths::CREDENTIALS], "display, and the moduli that only add refusals to an import"),
@@ -49,6 +51,7 @@ const OTHER_ROUTES: [(&[&str], &str); 7] = [
             paths::SESSIONS_BY_CARD,
             paths::CREDENTIAL_BY_CARD,
             paths::CREDENTIAL_OF_HOLDER,
+            paths::TERMINAL_REQUESTS,
             paths::CHECK_TERMINALS,
             paths::CHECK_CARD,
             paths::CHECK_SIGNERS,

@@ -11,7 +11,7 @@ use crate::shared::error::AgentError;
 
 impl CoordinatorsConfig {
     /// Reads the TLS files, and creates the client without connecting.
-    pub(crate) fn client(&self) -> Result<ApiClient, AgentError> {
+    pub fn client(&self) -> Result<ApiClient, AgentError> {
         let proxy = proxy_of(self.proxy.as_deref())?;
         Ok(Connection { proxy, ..self.connection(REQUEST_DEADLINE) }.client()?.resending_after(SILENCE))
     }

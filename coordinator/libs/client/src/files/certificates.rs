@@ -30,6 +30,11 @@ pub fn read_certificates_der(path: &Path) -> Result<Vec<Vec<u8>>, FileError> {
     certificates(&read(path, WHAT, CERTIFICATES_BYTES_MAX)?).map_err(|reason| malformed(path, WHAT, &reason))
 }
 
+/// As [`read_certificates_der`], for the content of a file.
+pub fn parse_certificates_der(bytes: &[u8]) -> Result<Vec<Vec<u8>>, String> {
+    certificates(bytes)
+}
+
 /// Reads a holder's certificate; certificates of CAs beside it are left out.
 ///
 /// # Errors

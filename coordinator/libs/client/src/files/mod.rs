@@ -21,8 +21,8 @@ pub mod owner_only;
 
 pub use bundle::certificates_in_der;
 pub use certificates::{
-    CERTIFICATES_BYTES_MAX, parse_certificates, read_as_pem, read_authority, read_certificates, read_certificates_der,
-    read_holders_certificate,
+    CERTIFICATES_BYTES_MAX, parse_certificates, parse_certificates_der, read_as_pem, read_authority, read_certificates,
+    read_certificates_der, read_holders_certificate,
 };
 pub use journal::Journal;
 

@@ -9,18 +9,16 @@ use std::str::FromStr;
 use ed25519_dalek::{Signer as _, SigningKey};
 use rand_core::{OsRng, RngCore as _};
 use warifu_pages::messages;
-use warifu_pki::folding::half_width;
 use warifu_protocol::canonical::{TAG_HANDOVER_CODE, sha256};
 use warifu_protocol::handover::HandoverApproval;
 use warifu_protocol::{Binding, Blob, PublicKey};
 use zeroize::Zeroizing;
 
-const ALPHABET: &[u8; 32] = b"0123456789ABCDEFGHJKMNPQRSTVWXYZ";
+use crate::typed_code::{self, GROUP, Misread};
+
 const RANDOM_SYMBOLS: usize = 24;
 const CHECK_SYMBOLS: usize = 4;
 const SYMBOLS: usize = RANDOM_SYMBOLS + CHECK_SYMBOLS;
-/// Symbols between two hyphens.
-const GROUP: usize = 4;
 /// The largest prime that the check symbols can hold.
 const CHECK_PRIME: u32 = 1_048_573;
 
@@ -56,11 +54,7 @@ impl HandoverCode {
     #[must_use]
     pub fn reveal(&self) -> Zeroizing<String> {
         let mut text = Zeroizing::new(String::with_capacity(SYMBOLS + SYMBOLS / GROUP));
-        for group in self.0.chunks(GROUP) {
-            text.extend(group.iter().map(|symbol| char::from(ALPHABET[usize::from(*symbol)])));
-            text.push('-');
-        }
-        text.pop();
+        typed_code::write(&self.0, &mut text);
         text
     }
 
@@ -85,20 +79,15 @@ impl HandoverCode {
     }
 }
 
-/// Ignores case, width, spaces and dashes, and reads O as 0, and I and L as 1.
 impl FromStr for HandoverCode {
     type Err = HandoverCodeError;
 
     fn from_str(text: &str) -> Result<Self, Self::Err> {
-        let typed = || text.chars().map(half_width).filter(|character| !is_separator(*character));
         let mut symbols = Zeroizing::new(vec![0_u8; SYMBOLS]);
-        for (place, (symbol, character)) in symbols.iter_mut().zip(typed()).enumerate() {
-            *symbol = symbol_of(character).ok_or(HandoverCodeError::Character { position: place + 1 })?;
-        }
-        let found = typed().count();
-        if found != SYMBOLS {
-            return Err(HandoverCodeError::Length { found });
-        }
+        typed_code::read(text, &mut symbols).map_err(|misread| match misread {
+            Misread::Character { position } => HandoverCodeError::Character { position },
+            Misread::Length { found } => HandoverCodeError::Length { found },
+        })?;
         let (random, check) = symbols.split_at(RANDOM_SYMBOLS);
         if check != check_symbols(random) {
             return Err(HandoverCodeError::Mistyped);
@@ -117,19 +106,6 @@ impl fmt::Debug for HandoverCode {
 fn check_symbols(random: &[u8]) -> [u8; CHECK_SYMBOLS] {
     let remainder = random.iter().fold(1, |remainder, symbol| (remainder * 32 + u32::from(*symbol)) % CHECK_PRIME);
     [15_u32, 10, 5, 0].map(|shift| ((remainder >> shift) % 32) as u8)
-}
-
-/// A Japanese input method turns the hyphen into a long-vowel mark or a minus sign, and Notepad adds a byte order mark.
-const fn is_separator(character: char) -> bool {
-    character.is_whitespace() || matches!(character, '-' | '\u{2010}'..='\u{2015}' | '−' | 'ー' | 'ｰ' | '\u{feff}')
-}
-
-fn symbol_of(character: char) -> Option<u8> {
-    match character.to_ascii_uppercase() {
-        'O' => Some(0),
-        'I' | 'L' => Some(1),
-        upper => (0_u8..).zip(ALPHABET).find(|(_, letter)| char::from(**letter) == upper).map(|(symbol, _)| symbol),
-    }
 }
 
 #[cfg(test)]

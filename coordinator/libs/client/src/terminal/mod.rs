@@ -4,6 +4,7 @@
 //! digest itself, and rebuilds the signed document before it accepts a response.
 
 mod answer;
+mod code;
 mod error;
 mod login;
 mod roster;
@@ -11,6 +12,7 @@ mod session_file;
 mod sign;
 
 pub use answer::{check_answer, trust_anchors};
+pub use code::{TerminalCode, TerminalCodeError};
 pub use error::TerminalError;
 pub use login::{
     LoginTerms, check_clock, clock_ahead, close, close_by_card, countersign, enquire, open_session, prepare, show,

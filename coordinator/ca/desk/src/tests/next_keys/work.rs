@@ -1,12 +1,15 @@
 //! The work list of a real registry.
 
+use std::collections::BTreeSet;
+
 use warifu_api::paths;
 use warifu_application::RegistrarClient;
 use warifu_client::clock::now;
 use warifu_client::connection::Connection;
 use warifu_protocol::credential_history::{DuePlace, Duty};
+use warifu_protocol::inbox_outline::OUTLINE_ORDERS;
 use warifu_protocol::stop_reason::{CredentialStop, LeakedKey, OrderedReason};
-use warifu_protocol::{AnchorKind, ObjectVersion, OfficerRole, OrderCommand, Sha256};
+use warifu_protocol::{AnchorKind, Command, InboxCommand, ObjectVersion, OfficerRole, OrderCommand, Posting, Sha256};
 use warifu_testkit::{Ca, DAY};
 
 use super::{Office, id, install, next_keys, switch_to};
@@ -18,7 +21,7 @@ use crate::inbox::{Inbox, InboxState};
 use crate::orders::OrderFile;
 use crate::renewal::{KeyNote, OwedRevocation};
 use crate::tests::coordinator::of_roster_only;
-use crate::work::{Extent, Gap, Party, Place, Topic, WorkList};
+use crate::work::{Count, Extent, Gap, Party, Place, Target, Topic, WorkList};
 
 impl Office {
     async fn work(&self) -> WorkList {
@@ -191,4 +194,37 @@ async fn a_list_says_which_columns_were_compared() {
         assert_eq!(plan(header).await, (Status::Invalid, header.to_owned(), String::new()));
     }
     assert_eq!(plan("Employee name").await, (Status::Planned, String::new(), "Employee name".to_owned()));
+}
+
+#[tokio::test]
+async fn a_stop_leads_a_backlog_of_orders_which_is_counted_and_paged() {
+    let office = Office::open();
+    let (inbox, officer) = (Inbox::of(&office.desk).expect("an inbox"), office.operator());
+    let cluster = office.desk.cluster.cluster;
+    let draft = |command| OrderFile::draft(cluster, command, ObjectVersion(0), now(), DAY);
+    let backlog = (0..OUTLINE_ORDERS + 50).map(|_| draft(OrderCommand::RefreshAll { held_by: None }));
+    office.change(|world| {
+        for OrderFile(order, _) in backlog {
+            let batch = order.body.digest();
+            let by = officer.sign_posting(batch, batch).expect("a signature");
+            world.must(Command::Inbox(InboxCommand::Post(vec![Posting { order, batch, by }])));
+        }
+    });
+    let stop = draft(OrderCommand::Destroy { credential: [9; 16].into() });
+    let stop = inbox.post(&[stop], &officer, &Silent).await.expect("an item")[0].batch;
+
+    let approvals = |list: &WorkList| {
+        Vec::from_iter(list.rows.iter().filter(|row| row.topic == Topic::Approvals).map(|row| row.target))
+    };
+    let first = office.work().await;
+    assert_eq!((first.rows[0].target, approvals(&first).len()), (Target::Batch(stop), OUTLINE_ORDERS));
+    assert_eq!(first.count_of(Topic::Approvals), Count::Exactly(OUTLINE_ORDERS as u64 + 51));
+    let (mut seen, mut after) = (BTreeSet::new(), None);
+    for is_last in [false, true] {
+        let page = WorkList::read(&office.desk, None, Extent::Only(Topic::Approvals, after)).await;
+        seen.extend(approvals(&page));
+        after = page.gaps.iter().find_map(|gap| if let Gap::More { next, .. } = gap { *next } else { None });
+        assert_eq!(after.is_none(), is_last);
+    }
+    assert_eq!(seen, BTreeSet::from_iter(approvals(&WorkList::read(&office.desk, None, Extent::Whole).await)));
 }
