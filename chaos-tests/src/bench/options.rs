@@ -68,7 +68,7 @@ pub(super) enum Scenario {
     Capacity,
     /// A node that is away for --seconds while such holders log in
     Outage,
-    /// The console's first page with such holders, against a tenth of them
+    /// The console's first page with a row for every tenth of such holders, against every thousandth
     WorkList,
     /// Commands, routes and pages with such holders, against 100
     Commands,

@@ -86,7 +86,7 @@ async fn time_line(sides: &[Side; 2], functions: &str, line: &str, samples: u32)
 
 impl Side {
     async fn start(bench: &Bench, holders: u32) -> anyhow::Result<Self> {
-        let (mut fixture, population) = Population::found(bench, holders, |_, _| {}).await?;
+        let (mut fixture, population) = Population::found(bench, &holders.to_string(), holders, |_, _| {}).await?;
         sites::start_all(&mut fixture.cluster).await?;
         let (cluster, directory) = (&fixture.cluster, fixture.cluster.directory());
         fs::write(directory.join("prescription.xml"), sample::new_prescription_on(now()))?;
@@ -98,7 +98,7 @@ impl Side {
         fs::write(directory.join("agent.toml"), toml::to_string(&agent)?)?;
         // The lines write this program and the licence register.
         let registrar = TrialRegistrar::create(cluster, &directory.join("warifu"), "")?;
-        Ok(Self { console: Console::start(cluster).await?, fixture, population, registrar })
+        Ok(Self { console: Console::start(cluster, None).await?, fixture, population, registrar })
     }
 
     fn command(&self, script: &str, sample: u32) -> Command {

@@ -11,7 +11,7 @@ use tokio::process::Child;
 use tokio::task::block_in_place;
 use warifu_protocol::OfficerRole;
 use warifu_testkit::http;
-use warifu_trial::cluster::LocalCluster;
+use warifu_trial::cluster::{LocalCluster, TrialRegistrar};
 
 use crate::bench::Bench;
 use crate::bench::measuring::{medians, millis};
@@ -37,7 +37,7 @@ pub(super) async fn measure(bench: &Bench, cluster: &LocalCluster, report: &mut 
     let took = millis(approved(cluster, OfficerRole::SecurityOfficer, enrol)).await?;
     report.note("an enrolment with a dealt key", took, "ms");
 
-    let console = Console::start(cluster).await?;
+    let console = Console::start(cluster, None).await?;
     for (name, path, row) in PAGES {
         let [millis] = medians(0, bench.sizes.samples, async |_| Ok([console.time(path, &[row])?])).await?;
         report.note(name, millis, "ms");
@@ -53,8 +53,11 @@ pub(super) struct Console {
 }
 
 impl Console {
-    pub(super) async fn start(cluster: &LocalCluster) -> anyhow::Result<Self> {
+    pub(super) async fn start(cluster: &LocalCluster, registrar: Option<&TrialRegistrar>) -> anyhow::Result<Self> {
         let mut command = at_desk(cluster, "console --officer");
+        if let Some(registrar) = registrar {
+            command.env("WARIFU_REGISTRAR", &registrar.url).env("WARIFU_REGISTRAR_CA", &registrar.ca_file);
+        }
         let mut process =
             command.args(key_files(cluster, OfficerRole::Operator).next()).stdout(Stdio::piped()).spawn()?;
         let output = process.stdout.as_mut().context("the console's output")?;

@@ -33,7 +33,7 @@ pub(super) async fn run(bench: &Bench, report: &mut Report) -> anyhow::Result<()
         bench.sizes.keys >= 128,
         "--keys must be at least 128, because a refresh refuses a batch with one key twice"
     );
-    let (mut fixture, population) = Population::found(bench, bench.sizes.size, |_, _| {}).await?;
+    let (mut fixture, population) = Population::found(bench, "nation", bench.sizes.size, |_, _| {}).await?;
     let cluster = &mut fixture.cluster;
     sites::start(cluster, report).await?;
     clinics::measure(bench, cluster, &population, report).await?;
@@ -48,7 +48,7 @@ pub(super) async fn run(bench: &Bench, report: &mut Report) -> anyhow::Result<()
 }
 
 pub(super) async fn capacity(bench: &Bench, report: &mut Report) -> anyhow::Result<()> {
-    let (mut fixture, population) = Population::found(bench, bench.sizes.size, |_, _| {}).await?;
+    let (mut fixture, population) = Population::found(bench, "nation", bench.sizes.size, |_, _| {}).await?;
     let cluster = &mut fixture.cluster;
     founders(cluster).into_iter().try_for_each(|site| give_journal(cluster, site))?;
     sites::start(cluster, report).await?;
@@ -66,7 +66,7 @@ pub(super) async fn capacity(bench: &Bench, report: &mut Report) -> anyhow::Resu
 
 /// Stops a follower during the morning's logins. It must catch up while they go on, and no login may fail.
 pub(super) async fn outage(bench: &Bench, report: &mut Report) -> anyhow::Result<()> {
-    let (mut fixture, population) = Population::found(bench, bench.sizes.size, |_, _| {}).await?;
+    let (mut fixture, population) = Population::found(bench, "nation", bench.sizes.size, |_, _| {}).await?;
     let cluster = &mut fixture.cluster;
     sites::start_all(cluster).await?;
     let ranked = nodes::leader_first(cluster).await?;

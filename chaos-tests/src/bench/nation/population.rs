@@ -51,9 +51,9 @@ pub(super) struct Population {
 
 impl Population {
     /// Founds a cluster with so many holders, and leaves its nodes stopped. `vary` may change each holder's record.
-    pub(super) async fn found(bench: &Bench, holders: u32, vary: Vary) -> anyhow::Result<(Fixture, Self)> {
+    pub(super) async fn found(bench: &Bench, name: &str, holders: u32, vary: Vary) -> anyhow::Result<(Fixture, Self)> {
         // The nodes purge the beginning of their log, so that a new store needs a snapshot: no entry has the copies.
-        let mut fixture = bench.start_with(&holders.to_string(), |config| config.raft.snapshot_entries = 4).await?;
+        let mut fixture = bench.start_with(name, |config| config.raft.snapshot_entries = 4).await?;
         fixture.cluster.kill_all_nodes();
         let usual = RaftSection::default().snapshot_entries;
         fixture.cluster.configure_nodes(|config| config.raft.snapshot_entries = usual)?;

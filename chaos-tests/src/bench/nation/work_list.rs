@@ -1,68 +1,150 @@
 //! The console's work list in two clusters that run side by side, so that a busy machine slows both alike.
+//!
+//! Both have the same holders, and one has a hundred times the other's rows: first suspended holders, then the orders that
+//! resume them, and then applications beside those.
 
+#[path = "../../../../coordinator/cli/tests/cluster/applications/applicants.rs"]
+mod applicants;
+
+use std::process::Stdio;
 use std::time::Duration;
 
 use anyhow::{Context as _, ensure};
+use futures::{StreamExt as _, TryStreamExt as _, stream};
+use warifu_application::RegistrarClient;
+use warifu_client::card::Pin;
 use warifu_client::clock::now;
 use warifu_core::registry::CredentialRecord;
+use warifu_desk::orders::OrderFile;
+use warifu_desk::work::{Count, Topic};
 use warifu_protocol::credential_history::Duty;
-use warifu_protocol::wire::CredentialState;
+use warifu_protocol::limits::INBOX_COMMAND_ORDERS_MAX;
+use warifu_protocol::{InboxCommand, OfficerRole, OrderCommand, Posting};
 use warifu_testkit::{DAY, Wait};
+use warifu_trial::cluster::{LocalCluster, TrialRegistrar};
 
+use self::applicants::{SharedCard, fill_in, sign};
 use super::desk::Console;
 use super::population::Population;
 use super::sites;
-use crate::bench::Bench;
 use crate::bench::measuring::medians;
+use crate::bench::{Bench, PROGRESS};
+use crate::commands::at_desk;
 use crate::fixture::Fixture;
 use crate::nodes::STEP_DEADLINE;
 use crate::report::Goal::AtMost;
 use crate::report::Report;
 
-/// One of this many holders has no card, one is suspended, and one is revoked. That fills the page at both sizes.
-/// All others have a certificate to renew, as when they were imported together.
-const OWED_ONE_IN: u32 = 100;
+/// One of this many holders has a row, in the quiet cluster and in the one with a backlog.
+const OWED_ONE_IN: [u32; 2] = [1_000, 10];
 const SETTLING: Duration = Duration::from_secs(600);
-/// The first holder of each of these kinds. The page has them only if the sites have answered.
-const ROWS: [&str; 3] = ["dr-000000", "dr-000001", "dr-000002"];
+const SUBMISSIONS_AT_ONCE: usize = 8;
+const NAME: &str = "高橋花子";
+const ADDRESS: &str = "試験市1番";
+
+struct Side {
+    console: Console,
+    fixture: Fixture,
+    rows: u32,
+}
 
 pub(in crate::bench) async fn run(bench: &Bench, report: &mut Report) -> anyhow::Result<()> {
-    let holders = bench.sizes.size;
-    ensure!(holders >= 30, "--size must be at least 30");
-    let ((few, _few), (many, _many)) = (open_console(bench, holders / 10).await?, open_console(bench, holders).await?);
-    report.section("the work list's first page");
-    let round = async |_| Ok([few.time("/", &ROWS)?, many.time("/", &ROWS)?]);
-    let [few, many] = medians(0, bench.sizes.samples, round).await?;
-    report.note(&format!("with {} holders", holders / 10), few, "ms");
-    report.note(&format!("with {holders} holders"), many, "ms");
+    ensure!(bench.sizes.size >= OWED_ONE_IN[0], "--size must be at least {}", OWED_ONE_IN[0]);
+    let mut sides = [Side::start::<{ OWED_ONE_IN[0] }>(bench).await?, Side::start::<{ OWED_ONE_IN[1] }>(bench).await?];
+    compare(bench, &sides, "suspended holders", report, Topic::Holders(Duty::Suspension)).await?;
+    PROGRESS.tell("posting orders")?;
+    for side in &sides {
+        side.order_resumptions().await?;
+    }
+    compare(bench, &sides, "orders", report, Topic::Approvals).await?;
+    PROGRESS.tell("handing applications in")?;
+    let mut registrars = Vec::new();
+    for side in &mut sides {
+        registrars.push(side.receive_applications().await?);
+    }
+    compare(bench, &sides, "applications, and as many orders", report, Topic::Applications).await
+}
+
+/// Times both first pages. A page must count all rows of the topic.
+async fn compare(
+    bench: &Bench,
+    sides: &[Side; 2],
+    what: &str,
+    report: &mut Report,
+    topic: Topic,
+) -> anyhow::Result<()> {
+    report.section(format!("the work list's first page with {what}"));
+    let count = |side: &Side| format!("{})", Count::Exactly(side.rows.into()).text().ja);
+    let time = |side: &Side| side.console.time("/", &[&format!("{} (", topic.title().ja), &count(side)]);
+    let [few, many] = medians(1, bench.sizes.samples, async |_| Ok([time(&sides[0])?, time(&sides[1])?])).await?;
+    report.note(&format!("with {}", sides[0].rows), few, "ms");
+    report.note(&format!("with {}", sides[1].rows), many, "ms");
     report.aim("growth", many / few, "times", AtMost(1.5));
     Ok(())
 }
 
-async fn open_console(bench: &Bench, holders: u32) -> anyhow::Result<(Console, Fixture)> {
-    let (mut fixture, _) = Population::found(bench, holders, owe).await?;
-    sites::start_all(&mut fixture.cluster).await?;
-    // After a start the nodes make a snapshot and check all shares, and may answer too late.
-    let wait = Wait::at_most(SETTLING).every(Duration::from_secs(5));
-    while let Err(error) = check_whole_list(&fixture, holders).await {
-        wait.pause().await.with_context(|| format!("{error:#}"))?;
+impl Side {
+    async fn start<const ONE_IN: u32>(bench: &Bench) -> anyhow::Result<Self> {
+        let suspend = |holder: u32, record: &mut CredentialRecord| {
+            record.suspended_by_order = holder.is_multiple_of(ONE_IN);
+            record.settle();
+        };
+        let (mut fixture, _) = Population::found(bench, &format!("one-in-{ONE_IN}"), bench.sizes.size, suspend).await?;
+        sites::start_all(&mut fixture.cluster).await?;
+        let (desk, rows) = (fixture.cluster.desk(STEP_DEADLINE), bench.sizes.size.div_ceil(ONE_IN));
+        let check = async || {
+            let listed = desk.sites()?.all_due(Duty::Suspension, now(), now()).await?.len();
+            ensure!(listed == rows as usize, "{listed} holders are listed as suspended, instead of {rows}");
+            Ok(())
+        };
+        // After a start the nodes make a snapshot and check all shares, and may answer too late.
+        let wait = Wait::at_most(SETTLING).every(Duration::from_secs(5));
+        while let Err(error) = check().await {
+            wait.pause().await.with_context(|| format!("{error:#}"))?;
+        }
+        Ok(Self { console: Console::start(&fixture.cluster, None).await?, fixture, rows })
     }
-    Ok((Console::start(&fixture.cluster).await?, fixture))
+
+    /// Has the second operator order each resumption by itself, so that each is a row for the first.
+    async fn order_resumptions(&self) -> anyhow::Result<()> {
+        let (cluster, desk) = (&self.fixture.cluster, self.fixture.cluster.desk(STEP_DEADLINE));
+        let officer = cluster.officers.of_role(OfficerRole::Operator, 2).last().context("an operator")?;
+        for part in desk.sites()?.all_due(Duty::Suspension, now(), now()).await?.chunks(INBOX_COMMAND_ORDERS_MAX) {
+            let mut postings = Vec::new();
+            for holder in part.iter().map(|row| &row.history.keys.holder) {
+                let command = OrderCommand::Resume { credential: holder.credential };
+                let mut order = OrderFile::draft(desk.cluster.cluster, command, holder.version, now(), DAY).0;
+                order.approvals.push(officer.approve(&order.body)?);
+                let batch = order.body.digest();
+                postings.push(Posting { order, batch, by: officer.sign_posting(batch, batch)? });
+            }
+            desk.sites()?.client().change_inbox(&InboxCommand::Post(postings)).await?;
+        }
+        Ok(())
+    }
+
+    /// Starts a registrar, which ends with the result, and a console that knows it.
+    async fn receive_applications(&mut self) -> anyhow::Result<tokio::process::Child> {
+        let (cluster, numbers) = (&self.fixture.cluster, 1..=self.rows as usize);
+        let line = |number| format!("dentist,{number},{NAME},{},2010-04-20,valid\n", born(number));
+        let files = TrialRegistrar::create(cluster, cluster.program(), &String::from_iter(numbers.clone().map(line)))?;
+        let mut serve = at_desk(cluster, "registrar serve --config");
+        let process = serve.arg(&files.config_file).stdout(Stdio::null()).stderr(Stdio::null()).spawn()?;
+        let portal = RegistrarClient::new(&files.connection(cluster, LocalCluster::CLIENT_CA))?;
+        warifu_testkit::eventually(async || Ok(portal.key_terms().await?)).await?;
+        let submit = async |number| {
+            let application =
+                fill_in(cluster, number, None, &mut SharedCard::new(cluster, number)?, &Pin::on_reader())?;
+            portal.submit(&sign(&application, &files.issuer, NAME)?).await?;
+            anyhow::Ok(())
+        };
+        stream::iter(numbers).map(submit).buffer_unordered(SUBMISSIONS_AT_ONCE).try_collect::<()>().await?;
+        self.console = Console::start(cluster, Some(&files)).await?;
+        Ok(process)
+    }
 }
 
-fn owe(holder: u32, record: &mut CredentialRecord) {
-    match holder % OWED_ONE_IN {
-        0 => record.authenticators.clear(),
-        1 => record.suspended_by_order = true,
-        2 => record.state = CredentialState::Revoked,
-        _ => record.certificate.iter_mut().for_each(|certificate| certificate.not_after = now().plus(60 * DAY)),
-    }
-    record.settle();
-}
-
-async fn check_whole_list(fixture: &Fixture, holders: u32) -> anyhow::Result<()> {
-    let (desk, expected) = (fixture.cluster.desk(STEP_DEADLINE), holders.div_ceil(OWED_ONE_IN) as usize);
-    let listed = desk.sites()?.all_due(Duty::NoCard, now(), now()).await?.len();
-    ensure!(listed == expected, "{listed} holders are listed without a card, instead of {expected}");
-    Ok(())
+/// Returns the birth date of the applicant with this number.
+fn born(number: usize) -> String {
+    format!("{}-{:02}-{:02}", 1985 - number / 336 % 40, 1 + number / 28 % 12, 1 + number % 28)
 }
