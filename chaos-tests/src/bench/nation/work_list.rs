@@ -17,7 +17,7 @@ use warifu_client::clock::now;
 use warifu_core::registry::CredentialRecord;
 use warifu_desk::orders::OrderFile;
 use warifu_desk::work::{Count, Topic};
-use warifu_protocol::credential_history::Duty;
+use warifu_protocol::credential_history::{DUE_TOTAL_MAX, Duty};
 use warifu_protocol::limits::INBOX_COMMAND_ORDERS_MAX;
 use warifu_protocol::{InboxCommand, OfficerRole, OrderCommand, Posting};
 use warifu_testkit::{DAY, Wait};
@@ -65,7 +65,7 @@ pub(in crate::bench) async fn run(bench: &Bench, report: &mut Report) -> anyhow:
     compare(bench, &sides, "applications, and as many orders", report, Topic::Applications).await
 }
 
-/// Times both first pages. A page must count all rows of the topic.
+/// Times both first pages. A page must have the right count for the topic.
 async fn compare(
     bench: &Bench,
     sides: &[Side; 2],
@@ -74,8 +74,12 @@ async fn compare(
     topic: Topic,
 ) -> anyhow::Result<()> {
     report.section(format!("the work list's first page with {what}"));
-    let count = |side: &Side| format!("{})", Count::Exactly(side.rows.into()).text().ja);
-    let time = |side: &Side| side.console.time("/", &[&format!("{} (", topic.title().ja), &count(side)]);
+    let time = |side: &Side| {
+        let rows = side.rows.into();
+        let is_cut = matches!(topic, Topic::Holders(_)) && rows >= DUE_TOTAL_MAX;
+        let count = if is_cut { Count::AtLeast(DUE_TOTAL_MAX) } else { Count::Exactly(rows) };
+        side.console.time("/", &[&format!("{} ({})", topic.title().ja, count.text().ja)])
+    };
     let [few, many] = medians(1, bench.sizes.samples, async |_| Ok([time(&sides[0])?, time(&sides[1])?])).await?;
     report.note(&format!("with {}", sides[0].rows), few, "ms");
     report.note(&format!("with {}", sides[1].rows), many, "ms");
