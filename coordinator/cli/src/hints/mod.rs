@@ -128,7 +128,7 @@ mod tests {
             CommandError::Api(ApiError::Unreachable { url: "https://a".to_owned(), reason: cause.to_string() }).hint()
         };
         let refused = hint(rustls::Error::AlertReceived(AlertDescription::UnknownCA));
-        assert!(refused.is_some_and(|hint| hint.contains("[[clients]]")));
+        assert!(refused.is_some_and(|hint| hint.contains("warifu client admit")));
         assert_eq!(hint(CertificateError::UnknownIssuer.into()), None);
     }
 }
