@@ -7,13 +7,15 @@ use anyhow::{Context as _, ensure};
 use tokio::time::sleep;
 use warifu_api::ApiClient;
 use warifu_client::terminal::{self, Prepared, SignedDocument, TerminalError};
+use warifu_console::ConsoleConfig;
 use warifu_document::sample;
 use warifu_pki::TrustAnchor;
 use warifu_protocol::{DocumentKind, Policy};
-use warifu_testkit::{ensure_eq, must_signal, until};
+use warifu_testkit::{ensure_contains, ensure_eq, must_signal, until};
 
+use crate::cluster::browser::Browser;
 use crate::cluster::hammer::{Hammer, SharedSession};
-use crate::cluster::{ALONE, Running, running_with_coordinators};
+use crate::cluster::{ALONE, READY, Running, running_with_coordinators};
 
 const COORDINATORS: u8 = 2;
 const SIGNATURES: u32 = 2_000;
@@ -66,6 +68,20 @@ fn status_covers_both(run: &Running) -> anyhow::Result<()> {
     ensure_eq!(status["coordinator"], status["coordinators"][1]["name"]);
     let finding = &status["findings"][0];
     ensure!(finding["runbook"] == "coordinator-down" && finding["text"].to_string().contains(&urls[0]), "{finding}");
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_overview_names_a_coordinator_that_has_failed() -> anyhow::Result<()> {
+    let run = running_with_coordinators(COORDINATORS, Policy::default()).await?;
+    let (urls, mut desk) = (run.cluster.urls(), run.cluster.desk(READY));
+    desk.connection.url = Some(urls.join(","));
+    let officer_key = run.cluster.officers.files[0].clone();
+    let mut browser = Browser::enter(ConsoleConfig { port: 0, desk, officer_key, registrar: None }).await?;
+    must_signal("KILL", run.cluster.coordinator_process(1).context("it runs")?);
+    browser.open("/overview?lang=en")?;
+    ensure_contains!(browser.page, "A coordinator does not answer");
+    ensure_contains!(browser.page, &format!("<code>{}</code>", urls[1]));
     Ok(())
 }
 
