@@ -14,11 +14,13 @@ final class AtAgent extends Trial {
         var doctor = setup("/clinic/holder");
         var status = clinic.status("5" /* facility */);
         check(status.getCluster().getReachable(), status);
-        var session = clinic.logIn(new SessionRequest().holder(doctor).hours(8), "5" /* facility */);
+        var session = clinic.logIn(new NewSession().holder(doctor).hours(8), "5" /* facility */);
         check(session.getNotAfter() > now(), session);
         check(session.getSigner().getCredential().equals(setup("/clinic/credential")), session);
 
         var good = new DocumentRequest().holder(doctor).id(name).csv(read(setup("/clinic/csv")));
+        var accepted = clinic.checkDocument(new DataToCheck().csv(good.getCsv()) /* facility */);
+        check(accepted.getWarnings().isEmpty(), accepted);
         var batch = new BatchRequest().documents(List.of(good, new DocumentRequest().holder(doctor).csv(new byte[0])));
         var results = clinic.signBatch(batch, "5" /* facility */).getResults();
         SigningOutcome signed = results.get(0), refused = results.get(1);

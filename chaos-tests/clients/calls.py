@@ -67,9 +67,10 @@ def stamp(xml: str, name: str) -> str:
 def prescribe_and_dispense(clinic: Caller, pharmacy: Caller) -> None:
     models, doctor, name = clinic.models, CLINIC["holder"], f"python-{clinic.package}"
     assert clinic("signing.status").cluster.reachable
-    session = clinic("signing.log_in", body=models.SessionRequest(holder=doctor, hours=8))
+    session = clinic("signing.log_in", body=models.NewSession(holder=doctor, hours=8))
     assert session.not_after > now() and session.signer.credential == CLINIC["credential"], session
 
+    assert clinic("signing.check_document", body=models.DataToCheck(csv=read(CLINIC["csv"]))).warnings == []
     good = models.DocumentRequest(holder=doctor, id=name, csv=read(CLINIC["csv"]))
     batch = models.BatchRequest([good, models.DocumentRequest(holder=doctor, csv="")])
     signed, refused = clinic("signing.sign_batch", body=batch).results

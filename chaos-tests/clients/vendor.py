@@ -112,6 +112,28 @@ def unsigned_prescription(clinic: Any) -> dict[str, str]:
     return {"xml": xml, "element": element}
 
 
+def run_examples(setup: Any) -> None:
+    """Runs each program of `examples` at the clinic's agent and at the gateway."""
+    clinic, ca = setup["clinic"], setup["gateway"]["ca"]
+    servers = {
+        "agent": [clinic["agent"], clinic["token_file"]],
+        "gateway": [setup["gateway"]["url"], clinic["gateway_token_file"]],
+    }
+    for name, server in servers.items():
+        commands = {
+            "typescript-fetch": ["node", "prescribe.js"],
+            "csharp": ["dotnet", "bin/Prescribe.dll"],
+            "go": ["./prescribe"],
+            "java": ["java", "-XX:TieredStopAtLevel=1", "Prescribe"],
+            "python": [sys.executable, "-B", "prescribe.py"],
+        }
+        environment = os.environ | {"SSL_CERT_FILE": ca, "NODE_EXTRA_CA_CERTS": ca, "PYTHONPATH": "client"}
+        for generator, command in commands.items():
+            arguments = [*command, *server, clinic["holder"], clinic["csv"]]
+            subprocess.run(arguments, cwd=f"defaults/{generator}/{name}", env=environment, check=True)
+            print(f"-g {generator}: at {name}: ok", flush=True)
+
+
 def main() -> None:
     os.umask(0o077)
     with contextlib.ExitStack() as stack:
@@ -122,10 +144,11 @@ def main() -> None:
         setup |= {
             "registrar": start_registrar(stack, cluster, setup),
             "unsigned": unsigned_prescription(setup["clinic"]),
-            "bodies": str(COORDINATOR / "tests/api/support/bodies.txt"),
+            "bodies": str(COORDINATOR / "daemon/tests/api/support/bodies.txt"),
             "warifu": WARIFU,
         }
         Path("setup.json").write_text(json.dumps(setup))
+        run_examples(setup)
         subprocess.run([sys.executable, "-B", HERE / "calls.py"], check=True)
         subprocess.run(["java", "-XX:TieredStopAtLevel=1", "Calls"], check=True)
 
