@@ -96,7 +96,8 @@ impl OrderedRole {
         if self.reads_all_holders() { CommandClass::Destroy } else { CommandClass::Facility }
     }
 
-    const fn reads_all_holders(self) -> bool {
+    #[must_use]
+    pub const fn reads_all_holders(self) -> bool {
         !matches!(self, Self::Platform | Self::Portal | Self::PlatformAndPortal)
     }
 }
@@ -178,11 +179,22 @@ pub struct OrderedClient {
     pub name: Name,
     pub role: OrderedRole,
     pub is_removed: bool,
-    /// The roles in which its key was ever removed. A configuration file no longer admits the key in such a role, even
-    /// after a later admission, which fewer officers may have approved.
-    pub removed_as: Vec<OrderedRole>,
+    pub removals: Removals,
     /// True for a facility that was added, and false for one that was withdrawn.
     pub facilities: BTreeMap<Name, bool>,
+}
+
+/// The roles in which a key was ever removed. A later admission, which fewer officers may have approved, undoes none.
+#[derive(Clone, PartialEq, Eq, Debug, Default)]
+pub struct Removals(Vec<OrderedRole>);
+
+impl Removals {
+    /// Returns true if a configuration file no longer admits the key. A removal needs the approvals of the file's role:
+    /// operators could otherwise admit a desk's key as a platform, and then remove it.
+    #[must_use]
+    pub fn override_file(&self, file_reads_all_holders: bool) -> bool {
+        self.0.iter().any(|role| role.reads_all_holders() || !file_reads_all_holders)
+    }
 }
 
 /// The clients that the changes so far lead to.
@@ -230,16 +242,16 @@ impl OrderedClients {
 
     fn apply(&mut self, ClientChange { client: name, action }: ClientChange) {
         if let ClientAction::Admit { role, key, .. } = action {
-            let removed_as = self.by_key.remove(&key).map(|earlier| earlier.removed_as).unwrap_or_default();
+            let removals = self.by_key.remove(&key).map(|earlier| earlier.removals).unwrap_or_default();
             let client =
-                OrderedClient { name: name.clone(), role, is_removed: false, removed_as, facilities: BTreeMap::new() };
+                OrderedClient { name: name.clone(), role, is_removed: false, removals, facilities: BTreeMap::new() };
             self.by_key.insert(key, client);
             self.keys.insert(name.clone(), key);
         }
         let Some(client) = self.keys.get(&name).and_then(|key| self.by_key.get_mut(key)) else { return };
         if let ClientAction::Remove { role } = action {
             client.is_removed = true;
-            client.removed_as.push(role);
+            client.removals.0.push(role);
         }
         client.facilities.extend(action.facilities().iter().map(|facility| (facility.clone(), !action.restricts())));
     }

@@ -5,8 +5,8 @@ use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
 use warifu_facts::Sites;
-use warifu_protocol::clients::{OrderedClients, OrderedRole};
-use warifu_protocol::{CommandClass, SpkiHash};
+use warifu_protocol::SpkiHash;
+use warifu_protocol::clients::{OrderedClients, OrderedRole, Removals};
 
 use crate::config::{Client, Role};
 
@@ -26,7 +26,7 @@ struct Sources {
 /// What orders say of one key.
 struct Ordered {
     admitted: Option<Client>,
-    removed_as: Vec<OrderedRole>,
+    removals: Removals,
 }
 
 impl Clients {
@@ -39,15 +39,12 @@ impl Clients {
         self.0.lock().file = file;
     }
 
-    /// Returns the client with this key. A removal also holds for a key of the file, if it had the approvals of the file's role:
-    /// operators could otherwise admit a desk's key as a portal, and then remove it.
+    /// Returns the client with this key. A removal also holds for a key of the file.
     pub(crate) fn find(&self, key: SpkiHash, now: Instant) -> Option<Client> {
         let sources = self.0.lock();
         let (listed, ordered) = (sources.file.iter().find(|client| client.spki == key), sources.ordered.get(&key));
-        let is_removed = |listed: &Client| {
-            let mut removals = ordered.iter().flat_map(|one| &one.removed_as);
-            removals.any(|role| listed.role == Role::Portal || role.removal_class() == CommandClass::Destroy)
-        };
+        let is_removed =
+            |listed: &Client| ordered.is_some_and(|one| one.removals.override_file(listed.role == Role::Desk));
         if let Some(listed) = listed.filter(|listed| !is_removed(listed)) {
             return Some(listed.clone());
         }
@@ -82,9 +79,9 @@ impl Clients {
         let here = ordered.by_key.iter().map(|(spki, client)| {
             let role = role_here(client.role).filter(|_| !client.is_removed);
             let admitted = role.map(|role| Client { name: client.name.clone(), role, spki: *spki });
-            (*spki, Ordered { admitted, removed_as: client.removed_as.clone() })
+            (*spki, Ordered { admitted, removals: client.removals.clone() })
         });
-        let here = here.filter(|(_, one)| one.admitted.is_some() || !one.removed_as.is_empty()).collect();
+        let here = here.filter(|(_, one)| one.admitted.is_some() || one.removals != Removals::default()).collect();
         self.0.lock().ordered = here;
     }
 

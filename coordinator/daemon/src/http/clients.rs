@@ -8,7 +8,7 @@ use rustls::pki_types::CertificateDer;
 use tokio::sync::Semaphore;
 use warifu_protocol::clients::{OrderedClients, OrderedRole};
 use warifu_protocol::transport::{KnownKeys, spki_hash};
-use warifu_protocol::{CommandClass, Name, SpkiHash};
+use warifu_protocol::{Name, SpkiHash};
 
 use super::call_window::CallWindow;
 use crate::config::{ClientEntry, ClientRole};
@@ -97,15 +97,11 @@ impl Clients {
 }
 
 impl Sources {
-    /// Orders also apply to a key of the file, so that a removal takes effect before the files are edited. It needs the
-    /// approvals of the file's role: operators could otherwise admit a desk's key as a platform, and then remove it.
+    /// Orders also apply to a key of the file, so that a removal takes effect before the files are edited.
     fn merged(&self) -> BTreeMap<SpkiHash, ClientEntry> {
         let mut all = BTreeMap::from_iter(self.file.iter().map(|entry| (entry.spki, entry.clone())));
         for (spki, ordered) in &self.ordered.by_key {
-            let overrides = |listed: &ClientEntry, removed: &OrderedRole| {
-                listed.role == ClientRole::Platform || removed.removal_class() == CommandClass::Destroy
-            };
-            if all.get(spki).is_some_and(|listed| ordered.removed_as.iter().any(|role| overrides(listed, role))) {
+            if all.get(spki).is_some_and(|listed| ordered.removals.override_file(listed.role != ClientRole::Platform)) {
                 all.remove(spki);
             }
             let Some(role) = role_here(ordered.role).filter(|_| !ordered.is_removed) else { continue };

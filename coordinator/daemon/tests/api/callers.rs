@@ -140,3 +140,14 @@ async fn stopping_lets_running_documents_end() {
     let late = fixture.caller("clinic").call("GET", paths::STATUS, None, &[]).await;
     assert!(late.is_err(), "no new connection is taken");
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_outline_of_too_many_credentials_is_refused_before_the_nodes_are_asked() {
+    use warifu_protocol::inbox_outline::{OUTLINE_CREDENTIALS_MAX, OutlineQuery};
+
+    let fixture = must_signing_fixture("").await;
+    let (shown, applying) = (vec![[1; 16].into()], vec![[2; 16].into(); OUTLINE_CREDENTIALS_MAX]);
+    let query = OutlineQuery { now: warifu_protocol::UnixMillis(0), shown, applying, skip: 0 };
+    let refused = fixture.client("authority").outline_inbox(&query).await.unwrap_err();
+    assert!(refused.to_string().contains("may name at most"), "{refused}");
+}

@@ -138,3 +138,15 @@ async fn a_request_that_too_few_sites_keep_is_an_error() {
     let refused = fixture.client("clinic").request_terminal(&terminal("clinic-1")).await.unwrap_err();
     assert_eq!(code(&refused), ("nodes-disagree", 503));
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_ordered_namesake_cannot_use_up_the_rate_of_the_files_client() {
+    let fixture = must_signing_fixture("limits = { requests_per_second = 1, requests_burst = 3 }").await;
+    order(&fixture, "auditor", admission(&fixture, "stranger", OrderedRole::Platform).action);
+    until("it is served", async || Ok(can_connect(&fixture, "stranger").await)).await.unwrap();
+    let namesake = fixture.caller("stranger");
+    while namesake.get(paths::STATUS).await.status == 200 {}
+    for _ in 0..3 {
+        assert_eq!(fixture.caller("auditor").get(paths::STATUS).await.status, 200);
+    }
+}

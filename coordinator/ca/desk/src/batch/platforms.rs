@@ -2,9 +2,9 @@
 
 use warifu_client::terminal::TerminalCode;
 use warifu_pages::text;
-use warifu_protocol::clients::{ClientAction, ClientChange, ORDER_FACILITIES_MAX};
+use warifu_protocol::clients::{ClientAction, ClientChange, ORDER_FACILITIES_MAX, TerminalShown};
 use warifu_protocol::wire::ObjectRef;
-use warifu_protocol::{Name, Note, OrderCommand, Refusal};
+use warifu_protocol::{ClusterId, Name, Note, OrderCommand, Refusal};
 
 use super::columns::{FACILITY, FACILITY_NAME};
 use super::draft::{Changes, Draft};
@@ -79,8 +79,7 @@ pub(super) async fn plan_terminal(
     name: Option<Note>,
 ) -> Result<(), BatchError> {
     let (cluster, requests) = (draft.desk.cluster.cluster, sites.client().terminal_requests(&facility).await?);
-    let found = requests.iter().find(|one| one.facility == facility && TerminalCode::of(cluster, one) == code);
-    let Some(found) = found else {
+    let Some(found) = request_with(code, cluster, &facility, &requests) else {
         let line =
             Line { id: code.to_string(), action: text!("端末を登録", "enrol the terminal"), ..Line::of("") };
         let reason =
@@ -95,4 +94,29 @@ pub(super) async fn plan_terminal(
         ("name", name.map(String::from)),
     ];
     plan_terminals(draft, sites, &List::of_row(&row)).await
+}
+
+/// A coordinator may list another facility's request, whose owner then gives the desk its true code.
+fn request_with<'a>(
+    code: TerminalCode,
+    cluster: ClusterId,
+    facility: &Name,
+    requests: &'a [TerminalShown],
+) -> Option<&'a TerminalShown> {
+    requests.iter().find(|one| one.facility == *facility && TerminalCode::of(cluster, one) == code)
+}
+
+#[cfg(test)]
+mod tests {
+    use warifu_testkit::{name, session_key};
+
+    use super::*;
+
+    #[test]
+    fn the_code_of_another_facilitys_terminal_fits_nothing() {
+        let shown = [TerminalShown { facility: name("other"), terminal: [7; 16].into(), key: session_key().public() }];
+        let cluster = ClusterId::new([1; 32]);
+        let fits = |facility| request_with(TerminalCode::of(cluster, &shown[0]), cluster, &name(facility), &shown);
+        assert_eq!(["other", "own"].map(fits), [Some(&shown[0]), None]);
+    }
 }

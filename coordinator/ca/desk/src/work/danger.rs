@@ -3,7 +3,7 @@
 use warifu_pages::{Text, text};
 use warifu_pki::Certificate;
 use warifu_protocol::canonical::sha256;
-use warifu_protocol::clients::{ClientAction, ClientChange, OrderedRole};
+use warifu_protocol::clients::{ClientAction, ClientChange};
 use warifu_protocol::stop_reason::CredentialStop;
 use warifu_protocol::{AnchorEntry, ClusterRecord, OrderCommand, Sha256};
 
@@ -31,7 +31,7 @@ pub fn danger_of(command: &OrderCommand, cluster: &ClusterRecord) -> Option<Text
         }
     }
     if let OrderCommand::ChangeClient(ClientChange { action: ClientAction::Admit { role, key, .. }, .. }) = command
-        && role.admission_class() != OrderedRole::Platform.admission_class()
+        && role.reads_all_holders()
     {
         return Some(text!(
             "全加入者を閲覧できるクライアントです。鍵のハッシュを持ち主に確認してください：{key}",

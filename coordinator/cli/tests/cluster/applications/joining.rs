@@ -71,6 +71,15 @@ async fn a_clinic_joins_by_orders_signs_and_is_removed() -> anyhow::Result<()> {
     let reference = text(&office.json("officer inbox")?["orders"][0], "reference")?;
     office.json(&format!("work do {reference} +1"))?;
     until("it is listed", async || Ok(office.json("client list")?[0]["client"] == "sakura")).await?;
+    office.new_client("ume")?;
+    // The desk refuses these before anybody approves them.
+    for (admission, cause) in [
+        ("sakura --client-cert ume.pem", "already"),
+        ("ume --client-cert sakura.pem", "sakura"),
+        ("ume --client-cert ume.pem --facility 2710000008", "not enrolled"),
+    ] {
+        office.refused(&format!("client admit {admission} --role platform --order-out refused.json"), &[cause])?;
+    }
     office.json(&format!("client add-facilities sakura {FACILITY} +0 +1"))?;
     ensure_eq!(office.json("client list --facilities")?[0]["facility"], FACILITY);
 
