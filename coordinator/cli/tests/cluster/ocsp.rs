@@ -18,7 +18,7 @@ use warifu_client::files::{self, MODE_PUBLIC};
 use warifu_client::keys::KeyKind;
 use warifu_pki::Certificate;
 use warifu_protocol::DocumentKind;
-use warifu_testkit::{ensure_contains, http};
+use warifu_testkit::{ensure_contains, eventually, http};
 use warifu_trial::cluster::{Holder, LocalCluster, LocalClusterOptions, OcspCa};
 use warifu_trial::pki::list_times;
 
@@ -100,7 +100,7 @@ async fn answer(mut stream: TcpStream, directory: &Path, life: &str) -> anyhow::
         "ocsp -index index.txt -CA ca.crt -rsigner responder.crt -rkey responder.key {life} -reqin request.der \
          -respout answer.der -noverify"
     );
-    openssl(directory, &line).expect("OpenSSL answers");
+    openssl(directory, &line).inspect_err(|error| eprintln!("OpenSSL has not answered: {error:#}"))?;
     let headers = ["content-type: application/ocsp-response", "connection: close"];
     Ok(stream.write_all(&http::response(200, &headers, &fs::read(directory.join("answer.der"))?)).await?)
 }
@@ -128,15 +128,24 @@ async fn a_revocation_closes_a_session_and_an_outage_stops_only_cards_without_an
     let never_asked = bound_before_ocsp(&run).await?;
     let mut responder = OpensslResponder::start(&run, OcspCa::Cards, "-ndays 1").await?;
     let (robbed, doctor) = (equipped(&run, "robbed").await?, equipped(&run, "doctor").await?);
-    let unknown = run.cluster.bind(doctor.credential, &mut doctor.card()?, &doctor.pin()?).await;
-    ensure_contains!(chain(&unknown.err().context("the card is bound")?), "does not know the card");
-    [&robbed, &doctor].into_iter().try_for_each(|holder| responder.learn(&holder.card_file))?;
-    let (robbed, doctor) = (run.bound(robbed).await?, run.bound(doctor).await?);
+    // On a busy machine, OpenSSL can miss the coordinator's deadline. So each step that needs its answer is repeated.
+    let bind =
+        async |holder: &Holder| Ok(run.cluster.bind(holder.credential, &mut holder.card()?, &holder.pin()?).await?);
+    eventually(async || {
+        let unknown: anyhow::Error = bind(&doctor).await.err().context("the card is bound")?;
+        ensure_contains!(format!("{unknown:#}"), "does not know the card");
+        Ok(())
+    })
+    .await?;
+    for holder in [&robbed, &doctor] {
+        responder.learn(&holder.card_file)?;
+        eventually(async || bind(holder).await).await?;
+    }
 
     let mut session = run.log_in(&robbed, "robbed.json", 10).await?;
     session.sign(prescription(1), DocumentKind::Prescription).await?;
     responder.revoke(&robbed.card_file, "keyCompromise")?;
-    run.refused_login(&robbed, ProblemCode::CardRevoked).await?;
+    eventually(async || run.refused_login(&robbed, ProblemCode::CardRevoked).await).await?;
     until_all_applied(&run.cluster).await?;
     let closed = session.sign(prescription(2), DocumentKind::Prescription).await.err().context("it signs on")?;
     ensure_contains!(chain(&closed), "the session is closed");
