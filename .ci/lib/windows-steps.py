@@ -31,6 +31,8 @@ from xml.etree import ElementTree
 DRIVE = Path(os.environ["WINEPREFIX"], "drive_c")
 INSTALLED = DRIVE / "Program Files/Warifu"
 TASK = DRIVE / "windows/system32/tasks/Warifu agent"
+HOSTS = DRIVE / "windows/system32/drivers/etc/hosts"
+ADAPTER = "hpkicardless-clientadapter-server"
 ENTRY = r"HKLM\Software\Microsoft\Windows\CurrentVersion\Uninstall\Warifu"
 # Long enough for any step on a busy machine. A step that takes longer fails the run.
 DEADLINE_SECONDS = 900
@@ -283,8 +285,12 @@ def sign_at_clinic(package: Path, cluster: Path, signed: Path) -> None:
     port = free_port()
     text = re.sub(r"(?m)^listen = .*$", f'listen = "127.0.0.1:{port}"', text)
     text = re.sub(r"(?m)^state = .*$", 'state = "state"', text)
+    token_port = free_port()
+    text += f'[adapter]\nholders = {{ main = "dr-1" }}\ntoken_port = {token_port}\nsign_port = 0\n'
     (package / "agent.toml").write_text(text, encoding="utf-8", newline="\r\n")
     terminal, config = ["wine", str(package / "warifu.exe"), "terminal"], for_wine(package / "agent.toml")
+    result = run(*terminal, "prepare-adapter", "--config", config, "--yes")
+    expect(result[0] == 0 and ADAPTER in HOSTS.read_text(), "the machine is prepared for the adapter's calls", result)
     with running("The agent is at", *terminal, "serve", "--config", config):
         token = (package / "state/tokens/ehr.token").read_text()
         agent = HTTPConnection("127.0.0.1", port, timeout=DEADLINE_SECONDS)
@@ -294,6 +300,18 @@ def sign_at_clinic(package: Path, cluster: Path, signed: Path) -> None:
         data = for_wine(cluster / "agent/prescription.csv")
         result = run(*terminal, "sign", data, for_wine(signed), "--holder", "dr-1", "--agent", config)
         expect(result[0] == 0, "the clinic's agent signs", result)
+        answer = adapters_token(token_port, package / "adapter-ca.pem")
+        expect(answer["result"], "it answers the adapter's call for a token", answer)
+    result = run(*terminal, "prepare-adapter", "--config", config, "--undo", "--yes")
+    expect(result[0] == 0 and ADAPTER not in HOSTS.read_text(), "those changes are taken back", result)
+
+
+def adapters_token(port: int, ca: Path) -> Any:
+    adapter = HTTPConnection(ADAPTER, port)
+    plain = socket.create_connection(("127.0.0.1", port), DEADLINE_SECONDS)
+    adapter.sock = ssl.create_default_context(cafile=ca).wrap_socket(plain, server_hostname=ADAPTER)
+    adapter.request("GET", "/token?secondarycert-id=main")
+    return json.load(adapter.getresponse())
 
 
 def main() -> None:

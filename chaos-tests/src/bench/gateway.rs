@@ -5,6 +5,8 @@
 //! their way to the cluster, and the cluster refuses those of another. Last, a prescription is verified before and after
 //! the cluster and the gateway have loaded a large CRL. The network could hide a slow verifier, so that is timed alone too.
 
+mod data_check;
+
 use std::cell::Cell;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -74,6 +76,8 @@ pub(super) async fn run(bench: &Bench, report: &mut Report) -> anyhow::Result<()
     report.require("a document, relative to before", median / times[1], "times", AtMost(GROWTH_MAX));
     report.require("the slowest", slowest, "ms", AtMost(HELD_UP_MILLIS));
 
+    data_check::run(&one, &doctors[0].name, documents, report).await?;
+
     report.section(format!("verifications with an empty CRL, and with {CRL_ENTRIES} entries"));
     verify(cluster, &one, &doctors[0].name, documents, report).await
 }
@@ -81,7 +85,7 @@ pub(super) async fn run(bench: &Bench, report: &mut Report) -> anyhow::Result<()
 /// Returns the median and the longest milliseconds of the other holders' documents, beside two holders in trouble.
 async fn disturb(gateway: &Gateway, link: &Link, doctors: &[Doctor], documents: u32) -> anyhow::Result<[f64; 2]> {
     let [slow, refused, others @ ..] = doctors else { anyhow::bail!("three holders are needed") };
-    let large = format!("SJ1\n{}", "1,0123456789012345678901234567890\n".repeat(5_000));
+    let large = sample::prescription_data().to_owned() + &"302,1,012345678901234567890123456\n".repeat(5_000);
     let large = json!({ "holder": slow.name, "csv": Blob::from(large.as_bytes()) });
     // A doctor's licence does not cover a dispensing record, which only the cluster knows. The gateway
     // would refuse the sample first, because it names another pharmacy.

@@ -289,6 +289,8 @@ pub(crate) fn document(bytes: &[u8]) -> bool {
     for kind in [DocumentKind::Prescription, DocumentKind::Dispensing] {
         let digest = canonical_digest(bytes, kind);
         let id = document_id(bytes, kind);
+        is_taken |= warifu_document::check_data(bytes, kind).is_ok();
+        is_taken |= warifu_document::check_data_inside(&String::from_utf8_lossy(bytes), kind).is_ok();
         if let (Ok(digest), Ok(_)) = (digest, id) {
             let signature = format!("<Signature xmlns=\"{}\" Id=\"{}\"/>", uri::XMLDSIG, kind.signature_id());
             if let Ok(signed) = embed(bytes, kind, &signature) {

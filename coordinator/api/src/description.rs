@@ -1,6 +1,6 @@
 //! Adjusts utoipa's output for client generators. Warifu's servers use it for the descriptions in `openapi/`.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use utoipa::openapi::path::Parameter;
 use utoipa::openapi::schema::{
@@ -59,6 +59,25 @@ pub fn adjust_schemas(description: &mut OpenApi) {
     for (name, schema) in added {
         assert!(!components.schemas.contains_key(&name), "a type and a variant are both called {name}");
         components.schemas.insert(name, schema);
+    }
+    name_constants_apart(&mut components.schemas);
+}
+
+/// Go has the constants of all enums in one scope. So a value that an earlier enum has too gets its enum's name before it.
+fn name_constants_apart(schemas: &mut Schemas) {
+    let mut taken = BTreeSet::new();
+    for (name, schema) in schemas {
+        let RefOr::T(Schema::Object(Object { enum_values: Some(values), extensions, .. })) = schema else { continue };
+        let usual =
+            Vec::from_iter(values.iter().filter_map(|value| Some(value.as_str()?.to_uppercase().replace('-', "_"))));
+        let words =
+            name.chars().flat_map(|letter| [letter.is_uppercase().then_some('_'), Some(letter.to_ascii_uppercase())]);
+        let prefix = String::from_iter(words.flatten().skip(1));
+        let apart = |own: &String| if taken.insert(own.clone()) { own.clone() } else { format!("{prefix}_{own}") };
+        let names = Vec::from_iter(usual.iter().map(apart));
+        if names != usual {
+            extensions.get_or_insert_default().insert("x-enum-varnames".to_owned(), names.into());
+        }
     }
 }
 
@@ -156,10 +175,13 @@ fn capitalized(word: &str) -> String {
     first.to_uppercase() + rest
 }
 
+/// It also drops defaults, which a generated client would write into an order that was signed without them.
 fn say_plainly(schema: &mut RefOr<Schema>) {
     match schema {
         RefOr::T(schema) => say_all_plainly(schema),
-        RefOr::Ref(reference) => reference.description = without_links(&reference.description),
+        RefOr::Ref(reference) => {
+            (reference.description, reference.default) = (without_links(&reference.description), None);
+        }
     }
 }
 
@@ -176,6 +198,7 @@ fn say_all_plainly(schema: &mut Schema) {
                 object.format = Some(SchemaFormat::KnownFormat(KnownFormat::Int64));
                 object.maximum = Some(u64::from(u32::MAX).into());
             }
+            object.default = None;
             object.properties.values_mut().for_each(say_plainly);
             if let Some(AdditionalProperties::RefOr(more)) = object.additional_properties.as_deref_mut() {
                 say_plainly(more);

@@ -26,5 +26,5 @@ pub enum Applied {
 
 /// Raw bytes.
 #[derive(ToSchema)]
-#[schema(value_type = String, format = Binary, min_length = 1)]
+#[schema(value_type = String, format = Binary)]
 pub struct Binary(pub Vec<u8>);

@@ -79,6 +79,10 @@ pub(crate) enum CommandError {
     NotSigned(Objection),
     #[error("{0} check(s) failed")]
     ChecksFailed(usize),
+    #[error("the data of {0} file(s) would not be signed")]
+    DataRefused(usize),
+    #[error(transparent)]
+    Adapter(#[from] warifu_agent::AdapterError),
     #[error(transparent)]
     TrialCard(#[from] TrialCardError),
     #[error("the card's certificate is invalid")]

@@ -540,7 +540,7 @@ fn an_order_for_a_certificate_waits_until_its_licence_is_compared() {
 fn a_prescription_that_is_cut_off_is_refused_before_the_session_is_read() {
     let (desk, data) = (Desk::new(), warifu_document::sample::prescription_data());
     let encoded = |text: &str| BASE64.encode(text);
-    let whole = warifu_document::prescription_of_data(data.as_bytes()).unwrap();
+    let whole = warifu_document::prescription_of_data(data.as_bytes());
     desk.write("cut.xml", whole.replace(&encoded(data), &encoded(&data[..data.len() - 8])));
     desk.refuses("terminal sign cut.xml --session session.json --kind prescription --out signed.xml", 1, "line");
 }
@@ -557,6 +557,8 @@ fn trial_card_lifecycle_ends_in_lockout() {
     for card in ["card.json", "hpki-card.json"] {
         assert_says(&desk.must(&format!("card show --card {card}")), &["TRIAL", "3 tries left"]);
     }
+    let foreign = format!("--kind hpki_card --card hpki-card.json --pin-file pin {OFFLINE} foreign.json");
+    desk.refuses(&format!("credential bind {CREDENTIAL} {foreign}"), 0, "the sites will refuse this card");
     let bind = |pin: &str| {
         format!("credential bind {CREDENTIAL} --kind mnc --card card.json --pin-file {pin} {OFFLINE} bind-{pin}.json")
     };

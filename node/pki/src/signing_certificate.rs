@@ -29,7 +29,7 @@ pub enum SigningCertificateError {
     #[error("the certificate's public key is not the credential's key")]
     OtherKey,
     /// No valid path.
-    #[error("the certificate does not chain to a pinned HPKI signing anchor")]
+    #[error("the certificate or its path to a pinned HPKI signing anchor is not accepted")]
     Path { source: PathError },
     /// An hcRole that cannot be read.
     #[error("the certificate's hcRole is not accepted")]

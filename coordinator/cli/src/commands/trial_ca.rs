@@ -7,12 +7,13 @@ use serde::Serialize;
 use warifu_client::clock::now;
 use warifu_client::files::{self, FileError, MODE_PERSONAL, MODE_PUBLIC};
 use warifu_client::interrupt::interrupted;
-use warifu_document::{DOCUMENT_FILE_BYTES_MAX, to_utf8};
+use warifu_document::{DATA_BYTES_MAX, DOCUMENT_FILE_BYTES_MAX, to_utf8};
 use warifu_pki::CertificateSerial;
 use warifu_protocol::UnixMillis;
 use warifu_trial::pki::{
     Authority, RevocationReason, Revoked, TimestampAuthority, TrialHpki, TrialHpkiAuthentication, TrialJpki,
-    TrialJpkiSignature, TrialPkiError, TrialResponder, create_https, list_times, publish_crl, signing_validity,
+    TrialJpkiSignature, TrialPkiError, TrialResponder, ValidationData, create_https, list_times, publish_crl,
+    signing_validity,
 };
 
 use crate::args::start_time;
@@ -70,8 +71,9 @@ pub(crate) enum TrialCaCommand {
         #[arg(long, value_name = "DIR")]
         dir: PathBuf,
     },
-    /// Add a timestamp to a signed document, as the national service does
-    #[command(after_help = "Example:\n  warifu trial-ca stamp signed.xml --dir trial-timestamp --out stamped.xml")]
+    /// Register a signed document as the national service does: add its id, a timestamp and validation data
+    #[command(after_help = "The id is in the output of `warifu verify`.\n\n\
+        Example:\n  warifu trial-ca stamp signed.xml --dir trial-timestamp --out stamped.xml")]
     Stamp {
         /// Signed prescription or dispensing record
         #[arg(value_name = "FILE")]
@@ -82,6 +84,12 @@ pub(crate) enum TrialCaCommand {
         /// Stamp with this time, such as "2026-04-01 09:30" in Japan, instead of now
         #[arg(long, value_name = "TIME", value_parser = start_time)]
         at: Option<UnixMillis>,
+        /// Enclose this certificate of a CA above the signer (repeatable)
+        #[arg(long, value_name = "FILE")]
+        certificate: Vec<PathBuf>,
+        /// Enclose this CRL of such a CA (repeatable)
+        #[arg(long, value_name = "FILE")]
+        crl: Vec<PathBuf>,
         /// Write the stamped document to this file
         #[arg(long, value_name = "FILE")]
         out: PathBuf,
@@ -230,10 +238,17 @@ pub(crate) async fn run(command: TrialCaCommand, console: Console) -> Result<(),
             create_https(&names, &ca, &dir.join("https.crt"), &dir.join("https.key"))?;
             Created { written: ca, policy: None }
         }
-        TrialCaCommand::Stamp { document, dir, at, out } => {
+        TrialCaCommand::Stamp { document, dir, at, certificate, crl, out } => {
             let file = files::read(&document, "document", DOCUMENT_FILE_BYTES_MAX)?;
             let xml = to_utf8(&file).map_err(TrialPkiError::from)?;
-            let stamped = TimestampAuthority::load(&dir)?.stamp(&xml, at.unwrap_or_else(now))?;
+            let mut of_signer = ValidationData::default();
+            for file in &certificate {
+                of_signer.certificates.extend(files::read_certificates_der(file)?);
+            }
+            for file in &crl {
+                of_signer.crls.push(files::read_der(file, "CRL", "X509 CRL", DATA_BYTES_MAX)?);
+            }
+            let stamped = TimestampAuthority::load(&dir)?.register(&xml, at.unwrap_or_else(now), &of_signer)?;
             files::write_new(&out, stamped.as_bytes(), MODE_PERSONAL)?;
             Created { written: out, policy: None }
         }

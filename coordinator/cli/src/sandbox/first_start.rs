@@ -63,7 +63,7 @@ async fn write_revoked_prescriptions(
     timestamps: &TimestampAuthority,
 ) -> Result<UnixMillis, SandboxError> {
     let data = sample::prescription_data_on(now()).replace(DOCTOR.kanji, REVOKED_DOCTOR.kanji);
-    let xml = prescription_of_data(data.as_bytes()).expect("the sample is a prescription");
+    let xml = prescription_of_data(data.as_bytes());
     cluster.wait_signing(READY_DEADLINE).await?;
     let mut session = doctor.log_in(cluster, &cluster.directory().join("session.json"), KeyKind::Ed25519, 1).await?;
     let signed = session.sign(xml, DocumentKind::Prescription).await?;

@@ -4,6 +4,7 @@ mod command;
 mod directory;
 mod error;
 mod first_start;
+mod other_cas;
 mod people;
 mod services;
 mod settings;

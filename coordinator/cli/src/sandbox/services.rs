@@ -11,6 +11,7 @@ use warifu_trial::cluster::{Holder, LocalCluster};
 
 use super::directory::{CLINIC, Directory, GATEWAY, PHARMACY, REVOKED_CERTIFICATE};
 use super::error::SandboxError;
+use super::other_cas;
 use super::people::{DOCTOR, PHARMACIST};
 use super::settings::Settings;
 use crate::console::Console;
@@ -104,6 +105,7 @@ impl Services {
 async fn renew_crls(cluster: &LocalCluster, directory: &Directory) -> Result<(), SandboxError> {
     let revoked = files::read_holders_certificate(&directory.join(REVOKED_CERTIFICATE))?;
     let crl = cluster.publish_revocations(now().0, &[(*revoked.serial(), directory.record()?.revoked_at)]).await?;
+    other_cas::write(cluster, directory)?;
     cluster.wait_signing(READY_DEADLINE).await?;
     Ok(files::replace(&directory.join(PHARMACY).join("hpki.crl"), &crl, MODE_PUBLIC)?)
 }

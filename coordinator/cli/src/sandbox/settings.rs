@@ -90,10 +90,13 @@ impl Settings {
 
     /// Reads the files, and checks that their ports are free.
     pub(super) fn load(directory: &Directory) -> Result<Self, SandboxError> {
-        let clinic = AgentConfig::load(&directory.join(CLINIC).join(AGENT_FILE))?;
-        let pharmacy = AgentConfig::load(&directory.join(PHARMACY).join(AGENT_FILE))?;
-        let gateway = GatewayConfig::load(&directory.join(GATEWAY).join(GATEWAY_FILE))?;
+        let mut clinic = AgentConfig::load(&directory.join(CLINIC).join(AGENT_FILE))?;
+        let mut pharmacy = AgentConfig::load(&directory.join(PHARMACY).join(AGENT_FILE))?;
+        let mut gateway = GatewayConfig::load(&directory.join(GATEWAY).join(GATEWAY_FILE))?;
         [clinic.listen, pharmacy.listen, gateway.https.listen, gateway.metrics].into_iter().try_for_each(check_port)?;
+        for switches in [&mut clinic.error_switches, &mut pharmacy.error_switches, &mut gateway.error_switches] {
+            *switches = Some(directory.path.clone());
+        }
         Ok(Self { clinic, pharmacy, gateway })
     }
 }

@@ -109,8 +109,10 @@ impl Summary {
             format!("gateway         {} (CA: {})", self.gateway.url, short(&self.gateway.ca)),
             format!("your web pages  {}", self.gateway.origin.as_deref().unwrap_or("none")),
             format!("coordinator     {} (CA: {})", self.coordinator.url, short(&self.coordinator.ca)),
-            format!("timestamps      warifu trial-ca stamp signed.xml --dir {TIMESTAMP_CA} --out stamped.xml"),
+            format!("registration    warifu trial-ca stamp signed.xml --dir {TIMESTAMP_CA} --out stamped.xml"),
             format!("revoked doctor  {}, who signed pharmacy/revoked*.xml", REVOKED_DOCTOR.id),
+            "another CA      its doctor signed pharmacy/other-ca.xml".to_owned(),
+            "errors          write a code into the file `error`, or into `next-error` for one request".to_owned(),
             "guide           \"From a prescription to its dispensing record\" in the manual".to_owned(),
             format!(
                 "The sandbox is ready after {:.1} s. Ctrl-C stops it, and the same command starts it again.",

@@ -1,5 +1,6 @@
 //! Drives the agent at a clinic's machine as software and people do. The tests are in the submodules.
 
+mod adapter;
 mod by_card;
 mod day;
 mod disks;
@@ -11,6 +12,7 @@ mod guide;
 mod handover;
 pub(super) mod hospital;
 mod late;
+mod limited_token;
 mod link;
 mod middleware;
 mod mistakes;

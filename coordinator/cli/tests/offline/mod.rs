@@ -4,6 +4,7 @@ mod architecture;
 mod builds;
 mod card_module;
 mod card_software;
+mod data_check;
 mod help;
 mod layers;
 mod manual;

@@ -126,7 +126,7 @@ fn bad_documents() -> Vec<BadDocument> {
     let namespaces: String = (0..=NAMESPACES_MAX).map(|n| format!(" xmlns:n{n}='u'")).collect();
     vec![
         ("nothing", Vec::new(), "empty"),
-        ("too large", vec![b' '; DOCUMENT_BYTES_MAX + 1], "but the limit is"),
+        ("too large", vec![b' '; DOCUMENT_BYTES_MAX + 1], "more than the 4194304 bytes"),
         (
             "not UTF-8",
             with("EPS1.0", "EPS\u{1}").into_iter().map(|byte| if byte == 1 { 0xff } else { byte }).collect(),
@@ -368,7 +368,10 @@ fn national_service_id_leaves_signature_intact() {
     let id = ID.parse().unwrap();
     let prescription = must_sign(&sample::new_prescription(), DocumentKind::Prescription, 1);
     let registered = sample::register(&prescription, &id).unwrap();
-    assert_eq!(registered, must_sign(&sample::prescription(ID), DocumentKind::Prescription, 1));
+    let (start, end) = (registered.find("<Additional").unwrap(), registered.find("<PrescriptionSign>").unwrap());
+    assert!(registered[start..end].contains("<ConversionYJcode>201,1,1,1,4,9999999X9999,試験用錠剤"));
+    let without_codes = [&registered[..start], &registered[end..]].concat();
+    assert_eq!(without_codes, must_sign(&sample::prescription(ID), DocumentKind::Prescription, 1));
     assert_eq!(sample::register(&registered, &OTHER_ID.parse().unwrap()).unwrap(), registered, "it has one");
     let dispensing = sample::register(&sample::new_dispensing(&registered).unwrap(), &id).unwrap();
     assert_eq!(dispensing, sample::dispensing(&registered, ID).unwrap());

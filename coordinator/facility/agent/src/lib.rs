@@ -12,12 +12,13 @@ mod agent;
 pub mod gateway;
 mod shared;
 
+pub use agent::adapter::machine::{AdapterChanges, AdapterError, AdapterTask};
 pub use agent::checkup::{Finding, Part, check_card};
 pub use agent::client::{AgentClient, AgentClientError};
 pub use agent::serve::{CardAgent, Serving, check, check_machine, start, start_card_agent};
 pub use shared::config::{
-    AgentConfig, AnyAgentConfig, CardAgentConfig, CoordinatorsConfig, FolderConfig, GatewayEntry, HolderConfig,
-    PortalConfig, RegistrarConfig, TrustConfig,
+    AdapterConfig, AgentConfig, AnyAgentConfig, ApplicationEntry, CardAgentConfig, CoordinatorsConfig, FolderConfig,
+    GatewayEntry, HolderConfig, PortalConfig, RegistrarConfig, TrustConfig,
 };
 pub use shared::error::AgentError;
 pub use shared::error_body::{Code, ErrorBody, Retry};

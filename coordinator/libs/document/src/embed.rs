@@ -52,6 +52,16 @@ impl Gap {
         }
     }
 
+    /// Right after an element.
+    pub(super) fn after(document: &XmlDocument<'_>, element: NodeId) -> Self {
+        let end = document.range_of(element).end;
+        Self { range: end..end, open: String::new(), close: String::new() }
+    }
+
+    pub(super) const fn start(&self) -> usize {
+        self.range.start
+    }
+
     /// The document of this text with `content` in the gap.
     ///
     /// # Panics

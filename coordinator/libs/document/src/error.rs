@@ -2,18 +2,20 @@
 
 use warifu_protocol::{DocumentKind, ParseDocumentIdError};
 
+use crate::finding::Finding;
+
 /// The reason why a document is refused. The sender must correct every one of these.
 #[derive(Debug, thiserror::Error)]
 pub enum DocumentError {
     /// The data around which the document is to be made.
-    #[error("the document's data is refused: {0}")]
-    Data(#[from] DataError),
+    #[error(transparent)]
+    Data(#[from] Finding),
     /// There is nothing in it.
     #[error("the document is empty")]
     Empty,
     /// It is larger than any document of the service.
-    #[error("the document has {bytes} bytes, but the limit is {max}")]
-    TooLarge { bytes: usize, max: usize },
+    #[error("the document has more than the {max} bytes that are allowed")]
+    TooLarge { max: usize },
     /// It is not UTF-8, or says that it is not.
     #[error("the document is not UTF-8: {detail}. Save it as UTF-8, with encoding=\"UTF-8\" in its declaration")]
     NotUtf8 {
@@ -115,51 +117,3 @@ impl DocumentError {
         )
     }
 }
-
-/// The reason why a document's data is refused. The checks cover what, according to public sources, the national
-/// service would reject when the signed document is registered. The data is never corrected, so that the signature
-/// covers exactly what the software wrote.
-#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-pub enum DataError {
-    /// Nothing at all.
-    #[error("it is empty")]
-    Empty,
-    /// Much more than a document has.
-    #[error("it is larger than {DATA_BYTES_MAX} bytes")]
-    TooLarge,
-    /// A whole document.
-    #[error("it is XML; submit it as an XML document")]
-    Xml,
-    /// The national service takes UTF-8 without a byte order mark.
-    #[error("it is not UTF-8 without a byte order mark; convert it to that, also if it is Shift_JIS")]
-    Encoding,
-    /// The service's error EPSB0052E.
-    #[error("line {line} ends in CR LF or CR; end every line with LF only")]
-    LineEnd {
-        /// The first such line.
-        line: usize,
-    },
-    /// Another first record than the kind has.
-    #[error("its first record is not {expected}, so it is not a {kind}")]
-    FirstRecord {
-        expected: &'static str,
-        /// The kind of document that it was submitted as.
-        kind: DocumentKind,
-    },
-    /// Cut off, or changed by a spreadsheet or a conversion.
-    #[error("line {line} is not a record; a record is a number, a comma and its fields, in printable characters")]
-    Record {
-        /// The first such line.
-        line: usize,
-    },
-    /// The data ends where a whole document cannot end.
-    #[error("it is cut off at line {line}: {missing}")]
-    CutOff {
-        line: usize,
-        /// The evidence that it is cut off.
-        missing: &'static str,
-    },
-}
-
-/// Largest data in bytes. The longest prescriptions have some 20 KiB.
-pub const DATA_BYTES_MAX: usize = 1024 * 1024;

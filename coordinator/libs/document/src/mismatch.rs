@@ -64,7 +64,7 @@ mod tests {
     fn a_record_of_another_prescription_or_patient_is_found() {
         let compare = |from, to, prescription: &str| {
             let data = sample::dispensing_data_on(UnixMillis(0), "id-a").replace(from, to);
-            let xml = dispensing_of_data(data.as_bytes(), prescription).expect("good data");
+            let xml = dispensing_of_data(data.as_bytes(), prescription).expect("a prescription");
             Mismatch::of(&XmlDocument::parse(xml.as_bytes()).expect("a document"))
         };
         for (from, to, prescription, patient) in [

@@ -1,6 +1,8 @@
 //! The facility, the signer and the day of issue that a document's data names.
 
+use jiff::civil::Date;
 use warifu_protocol::UnixMillis;
+use warifu_protocol::limits::DAY_MILLIS;
 
 use crate::records::{Records, date};
 use crate::{SignaturePlace, XmlDocument};
@@ -14,7 +16,7 @@ pub struct Party {
     pub names: Vec<String>,
 }
 
-/// The contents of a prescription's records 1, 5 and 51.
+/// The contents of a prescription's records 1, 5, 51 and 52.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct Prescriber {
     pub party: Party,
@@ -22,9 +24,15 @@ pub struct Prescriber {
     pub issued: Option<UnixMillis>,
     /// True if a record 51 holds something else, which a person might still read as a date.
     pub has_unreadable_day: bool,
+    /// The end of the period in which it may be dispensed.
+    pub end: Option<UnixMillis>,
 }
 
 impl Prescriber {
+    /// The period of a prescription without record 52, from the start of its day of issue. Article 20 of the rules for
+    /// insured medical care sets it.
+    pub const USUAL_PERIOD_MILLIS: u64 = 4 * DAY_MILLIS;
+
     /// Reads the prescription that a signature at `place` covers. Data that cannot be read names nobody.
     #[must_use]
     pub fn at(document: &XmlDocument<'_>, place: SignaturePlace) -> Self {
@@ -42,13 +50,26 @@ impl Prescriber {
         let facilities =
             records.numbered(1).filter_map(|[schedule, code, prefecture]| facility(prefecture, schedule, code));
         let names = records.numbered(5).map(|[_, _, name]| name.to_owned());
-        let latest = records.numbered(51).filter_map(|[day]| date(day)).max();
+        let issued = records.numbered(51).filter_map(|[day]| date(day)).max().map(start_of);
+        let last_day = records.numbered(52).filter_map(|[day]| date(day)).min().map(start_of);
+        let usual_end = issued.map(|day| day.plus(Self::USUAL_PERIOD_MILLIS));
         Self {
             party: Party { facilities: facilities.collect(), names: names.collect() },
             has_unreadable_day: records.numbered(51).any(|[day]| date(day).is_none()),
-            issued: latest.map(|day| UnixMillis::from_japan(day.into()).unwrap_or(UnixMillis(0))),
+            end: last_day.map(|day| day.plus(DAY_MILLIS)).or(usual_end),
+            issued,
         }
     }
+}
+
+/// Returns the start of the latest day in record 5 of a dispensing record. Any other document has none.
+#[must_use]
+pub fn day_of_dispensing(document: &XmlDocument<'_>) -> Option<UnixMillis> {
+    Records::dispensed(document)?.numbered(5).filter_map(|[day]| date(day)).max().map(start_of)
+}
+
+fn start_of(day: Date) -> UnixMillis {
+    UnixMillis::from_japan(day.into()).unwrap_or(UnixMillis(0))
 }
 
 /// Returns `None` for a record without an institution's code, which names no facility.
@@ -103,7 +124,7 @@ mod tests {
     #[test]
     fn records_are_read_at_any_position() {
         let data = "SJ1\n1,1,8000010,09,病院\n11,1,患者,ｶﾝｼﾞｬ\n5,,ｲｼｬ,医者　三郎\r\n51,1\n5,,,別人".as_bytes();
-        let Prescriber { party: Party { facilities, names }, issued, has_unreadable_day } = of_data(data);
+        let Prescriber { party: Party { facilities, names }, issued, has_unreadable_day, .. } = of_data(data);
         assert!(
             facilities == ["0918000010"] && names == ["医者　三郎", "別人"] && issued.is_none() && has_unreadable_day
         );

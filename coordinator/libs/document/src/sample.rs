@@ -7,6 +7,7 @@ use super::embed::Gap;
 use super::error::DocumentError;
 use super::place::SignaturePlace;
 use super::prescriber::Prescriber;
+use super::records::Records;
 use super::wrapper::dispensing_around;
 use super::xml::XmlDocument;
 
@@ -80,8 +81,8 @@ fn dispensing_with(signed_prescription_xml: &str, id: &str) -> Result<String, Do
     dispensing_around(dispensing_data_on(day, &prescription_id).as_bytes(), &prescription, id)
 }
 
-/// Does what the national service does with a signed document: puts its id in, outside what is signed. One that has an
-/// id stays as it is.
+/// Does what the national service does with a signed document, outside what is signed: it adds the id, and a prescription's
+/// drugs under both kinds of code. A document that has an id stays as it is.
 ///
 /// # Errors
 ///
@@ -96,7 +97,29 @@ pub fn register(xml: &str, document_id: &DocumentId) -> Result<String, DocumentE
     if document.children_named(management, None, name).next().is_some() {
         return Ok(xml.to_owned());
     }
-    Ok(Gap::inside(&document, management).fill(xml, &format!("<{name} Value=\"{document_id}\"/>")))
+    let id = format!("<{name} Value=\"{document_id}\"/>");
+    let mut additions = vec![(Gap::inside(&document, management), id)];
+    if let Ok(data) = document.element_at(SignaturePlace::Prescription.signed_path()) {
+        additions.push((Gap::after(&document, data), converted_codes(&Records::inside(&document, data))));
+    }
+    additions.sort_by_key(|(gap, _)| gap.start());
+    Ok(additions.iter().rev().fold(xml.to_owned(), |xml, (gap, content)| gap.fill(&xml, content)))
+}
+
+/// Without the service's master files, a code of the other kind can only be a placeholder.
+fn converted_codes(records: &Records) -> String {
+    let convert = |[group, place, class, kind, code, name, quantity, potency, unit]: [&str; 9]| {
+        let codes = [("RE", "2", "999999999"), ("YJ", "4", "9999999X9999")].map(|(element, wanted, placeholder)| {
+            let code = if kind == wanted { code } else { placeholder };
+            let record = ["201", group, place, class, wanted, code, name, quantity, potency, unit].join(",");
+            let text = record.replace('&', "&amp;").replace('<', "&lt;").replace('>', "&gt;");
+            format!("<Conversion{element}code>{text}</Conversion{element}code>")
+        });
+        format!("<ConversionPharmaceuticalCode>{}</ConversionPharmaceuticalCode>", codes.concat())
+    };
+    let drugs = String::from_iter(records.numbered(201).map(convert));
+    let name = "AdditionalPrescriptionInformation";
+    format!("<{name} id=\"{name}\">{drugs}</{name}>")
 }
 
 const PRESCRIPTION_CSV: &str = "SJ1\n1,1,0000001,13,割符試験クリニック\n2,1000001,東京都試験区一丁目一番\n\

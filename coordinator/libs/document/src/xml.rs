@@ -212,7 +212,7 @@ fn checked_text(xml: &[u8]) -> Result<&str, DocumentError> {
         return Err(DocumentError::Empty);
     }
     if xml.len() > DOCUMENT_BYTES_MAX {
-        return Err(DocumentError::TooLarge { bytes: xml.len(), max: DOCUMENT_BYTES_MAX });
+        return Err(DocumentError::TooLarge { max: DOCUMENT_BYTES_MAX });
     }
     let text = checked_utf8(xml)?;
     let count = |wanted: u8| xml.iter().filter(|&&byte| byte == wanted).count();

@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use warifu_agent::{AgentConfig, CoordinatorsConfig, HolderConfig, TrustConfig};
+use warifu_agent::{AgentConfig, ApplicationEntry, CoordinatorsConfig, HolderConfig, TrustConfig};
 
 use super::holder::Holder;
 use super::local::LocalCluster;
@@ -24,7 +24,7 @@ impl LocalCluster {
             terminal_key: terminal_key.to_owned(),
             genesis: self.genesis_file(),
             roster: None,
-            applications: vec!["ehr".parse().expect("a name")],
+            applications: vec![ApplicationEntry::ForEveryHolder("ehr".parse().expect("a name"))],
             origins: Vec::new(),
             browser: false,
             coordinators: CoordinatorsConfig {
@@ -48,6 +48,8 @@ impl LocalCluster {
                 ..TrustConfig::default()
             }),
             folders: Vec::new(),
+            adapter: None,
+            error_switches: None,
         }
     }
 }

@@ -35,6 +35,7 @@ impl TrialGateway {
         cluster.new_terminal(&agent.facility, &terminal_key).await?;
         let origin = format!("http://{pages}");
         let config = GatewayConfig {
+            error_switches: None,
             log: Default::default(),
             url: format!("https://{listen}"),
             state: agent.state,

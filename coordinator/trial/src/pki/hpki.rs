@@ -2,13 +2,18 @@
 
 use std::path::Path;
 
+use rcgen::SigningKey as _;
+use warifu_document::{canonical_digest, embed};
 use warifu_pki::{CertificateSerial, verify_csr};
-use warifu_protocol::{AnchorEntry, AnchorKind, SubjectFields, UnixMillis};
+use warifu_prescription::{SignatureFields, render_with};
+use warifu_protocol::{AnchorEntry, AnchorKind, DocumentKind, RequestHash, SubjectFields, UnixMillis};
+use warifu_threshold::Suite;
+use warifu_threshold::rsa::KeySize;
 
-use super::authority::{Authority, SubjectKey, authority_methods, random_serial};
+use super::authority::{Authority, SubjectKey, authority_methods, random_serial, rsa_key};
 use super::error::TrialPkiError;
 use super::files;
-use super::profile::{self, Validity};
+use super::profile::{self, Validity, signing_validity};
 
 /// A trial HPKI signing CA under a trial root: certifies the threshold keys of holders.
 #[derive(Debug)]
@@ -60,6 +65,33 @@ impl TrialHpki {
         validity: Validity,
     ) -> Result<Vec<u8>, TrialPkiError> {
         self.issue_under(profile::HPKI_PRODUCTION_POLICY, csr, roles, None, validity)
+    }
+
+    /// Certifies a new doctor whose key is whole, as one on an HPKI card is, and signs this prescription as her.
+    pub fn sign_as_new_doctor(
+        &self,
+        subject: &SubjectFields,
+        name: &str,
+        xml: &str,
+        now: UnixMillis,
+    ) -> Result<String, TrialPkiError> {
+        let (key, kind) = (rsa_key()?, DocumentKind::Prescription);
+        let (policy, subject, validity) =
+            (profile::policy(Self::KIND), profile::holder(subject)?, signing_validity(now));
+        let mut params = profile::end_entity(policy, Self::KIND, subject, &random_serial(), validity, &key)?;
+        params.custom_extensions.extend([profile::roles(&["Medical Doctor"])?, profile::japanese_name(name)?]);
+        let fields = SignatureFields {
+            kind,
+            request: RequestHash::new(rand::random()),
+            document: canonical_digest(xml.as_bytes(), kind)?,
+            signing_time: UnixMillis(now.as_secs() * 1000),
+            certificate: &self.0.issue(&params, &key)?,
+        };
+        let rendered = render_with(&fields, Suite::Rsa(KeySize::Rsa2048))
+            .expect("the certificate and the time are within the limits");
+        let value =
+            key.sign(&rendered.signed_info).map_err(|source| TrialPkiError::Make { what: "signature", source })?;
+        Ok(embed(xml.as_bytes(), kind, &rendered.signature_element(&value))?)
     }
 
     fn issue_under(

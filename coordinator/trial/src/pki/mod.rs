@@ -29,4 +29,4 @@ pub use jpki_signature::{Resident, TrialJpkiSignature};
 pub use profile::{HPKI_PRODUCTION_POLICY, JPKI_SIGNATURE_POLICY, Validity, list_times, signing_validity};
 pub use rcgen::RevocationReason;
 pub use responder::{ResponderWork, TrialResponder, publish_crl};
-pub use timestamp::{TimestampAuthority, TimestampSigner};
+pub use timestamp::{TimestampAuthority, TimestampSigner, ValidationData};

@@ -12,9 +12,9 @@ use der::{Any, Decode as _, Encode as _, Tag};
 use rcgen::{KeyPair, SigningKey as _};
 use warifu_client::signed_data::{Content, SHA_256};
 use warifu_client::verify::timestamp::TST_INFO;
-use warifu_document::{Canonicalization, SignaturePlace, XmlDocument};
+use warifu_document::{Canonicalization, SignaturePlace, XmlDocument, sample};
 use warifu_prescription::uri;
-use warifu_protocol::UnixMillis;
+use warifu_protocol::{DocumentId, UnixMillis};
 use x509_cert::spki::AlgorithmIdentifierOwned;
 
 use super::authority::{Authority, random_serial, rsa_key};
@@ -72,6 +72,44 @@ impl TimestampAuthority {
     pub fn stamp(&self, xml: &str, at: UnixMillis) -> Result<String, TrialPkiError> {
         self.signer.stamp(xml, at)
     }
+
+    /// Does what the national service does with a signed document: it adds an id, the drugs' converted codes, a timestamp,
+    /// and the data with which the timestamp and the signer can be validated later.
+    pub fn register(&self, xml: &str, at: UnixMillis, of_signer: &ValidationData) -> Result<String, TrialPkiError> {
+        let (from, until) = profile::list_times(at);
+        let own = ValidationData {
+            certificates: vec![self.ca.certificate.clone()],
+            crls: vec![self.ca.dated_crl(None, 0, &[], from, until)?],
+        };
+        let (name, namespace) = ("xa141:TimeStampValidationData", "http://uri.etsi.org/01903/v1.4.1#");
+        let values = format!("<{name} xmlns:xa141=\"{namespace}\">{}</{name}>{}", own.elements(), of_signer.elements());
+        self.signer.stamp_with(&sample::register(xml, &random_id())?, at, &values)
+    }
+}
+
+/// The DER of CAs' certificates and CRLs.
+#[derive(Debug, Default)]
+pub struct ValidationData {
+    pub certificates: Vec<Vec<u8>>,
+    pub crls: Vec<Vec<u8>>,
+}
+
+impl ValidationData {
+    fn elements(&self) -> String {
+        let element = |name: &str, content: String| {
+            if content.is_empty() { content } else { format!("<xa:{name}>{content}</xa:{name}>") }
+        };
+        let each = |name, all: &[Vec<u8>]| all.iter().map(|der| element(name, BASE64.encode(der))).collect();
+        element("CertificateValues", each("EncapsulatedX509Certificate", &self.certificates))
+            + &element("RevocationValues", element("CRLValues", each("EncapsulatedCRLValue", &self.crls)))
+    }
+}
+
+/// Returns a random UUID, as the service's ids are.
+fn random_id() -> DocumentId {
+    let digits = hex::encode(rand::random::<[u8; 15]>());
+    let id = format!("{}-{}-4{}-8{}-{}", &digits[..8], &digits[8..12], &digits[12..15], &digits[15..18], &digits[18..]);
+    id.parse().expect("a UUID is an id")
 }
 
 /// An RSA key that signs tokens.
@@ -85,6 +123,11 @@ impl TimestampSigner {
     /// Adds a timestamp to the doctor's signature of a prescription, or to the pharmacist's of a dispensing record.
     /// The signature is not verified.
     pub fn stamp(&self, xml: &str, at: UnixMillis) -> Result<String, TrialPkiError> {
+        self.stamp_with(xml, at, "")
+    }
+
+    /// `values` are the elements that follow the timestamp.
+    fn stamp_with(&self, xml: &str, at: UnixMillis, values: &str) -> Result<String, TrialPkiError> {
         let document = XmlDocument::parse(xml.as_bytes())?;
         let signature = document.signature_at(SignaturePlace::of(document.kind()?))?.ok_or(TrialPkiError::NotSigned)?;
         let child = |parent, namespace, name| document.children_named(parent, Some(namespace), name).next();
@@ -103,7 +146,7 @@ impl TimestampSigner {
         Ok(format!(
             "{before}<xa:UnsignedProperties xmlns:xa=\"{}\"><xa:UnsignedSignatureProperties><xa:SignatureTimeStamp>\
              <xa:EncapsulatedTimeStamp>{}</xa:EncapsulatedTimeStamp>\
-             </xa:SignatureTimeStamp></xa:UnsignedSignatureProperties></xa:UnsignedProperties>{after}",
+             </xa:SignatureTimeStamp>{values}</xa:UnsignedSignatureProperties></xa:UnsignedProperties>{after}",
             uri::XADES,
             BASE64.encode(token)
         ))

@@ -2,11 +2,12 @@
 
 use warifu_api::{AuthenticatorView, CredentialEvent};
 use warifu_client::card::{Card, Pin};
+use warifu_client::clock::now;
 use warifu_client::connection::Connection;
-use warifu_pki::Certificate;
+use warifu_pki::{Certificate, PathError, TrustAnchor, verify_path};
 use warifu_protocol::{
-    AuthenticatorKind, Binding, Blob, BoundCardApproval, CertificateHash, Challenge, ClusterId, CredentialChange,
-    CredentialId, OrderCommand,
+    AuthenticatorKind, Binding, Blob, BoundCardApproval, CertificateHash, Challenge, ClusterId, ClusterRecord,
+    CredentialChange, CredentialId, OrderCommand,
 };
 
 use super::error::CredentialError;
@@ -44,6 +45,19 @@ pub fn bind_command(
 /// [`CredentialError::Certificate`].
 pub fn card_of(certificate: &[u8]) -> Result<CertificateHash, CredentialError> {
     Ok(Certificate::parse(certificate).map_err(|source| CredentialError::Certificate { source })?.hash())
+}
+
+/// Returns the reason why this card has no valid path to a CA that the cluster pins now.
+#[must_use]
+pub fn obstacle_to_binding(
+    certificate: &[u8],
+    intermediates: &[Blob],
+    kind: AuthenticatorKind,
+    cluster: &ClusterRecord,
+) -> Option<PathError> {
+    let between = Vec::from_iter(intermediates.iter().filter_map(|der| Certificate::parse(der.as_slice()).ok()));
+    let (card, anchors) = (Certificate::parse(certificate).ok()?, TrustAnchor::usable(&cluster.anchors));
+    verify_path(&card, &between, &anchors, kind.anchor_kind(), now()).err()
 }
 
 /// Turns a first binding into one with notice, for a holder who has no bound card left to agree. Other orders stay as

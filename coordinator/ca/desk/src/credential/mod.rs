@@ -9,7 +9,7 @@ mod known_keys;
 mod requests;
 mod seed;
 
-pub use binding::{CardPosition, agree, bind_command, card_of, with_notice};
+pub use binding::{CardPosition, agree, bind_command, card_of, obstacle_to_binding, with_notice};
 pub use error::CredentialError;
 #[cfg(all(test, unix))]
 pub(crate) use import_checks::check_certificate;

@@ -15,7 +15,7 @@ use std::path::PathBuf;
 use warifu_api::limits::CREDENTIALS_PAGE_MAX;
 use warifu_core::describe;
 use warifu_desk::batch::{BatchRequest, List, read_inputs};
-use warifu_desk::credential::{CardPosition, CredentialError, agree, bind_command, card_of};
+use warifu_desk::credential::{CardPosition, CredentialError, agree, bind_command, card_of, obstacle_to_binding};
 use warifu_desk::directory::{CredentialRef, ending_cards, pending_bindings};
 use warifu_desk::orders::OrderFile;
 use warifu_desk::person::CredentialDetails;
@@ -417,6 +417,12 @@ pub(crate) async fn run(command: CredentialCommand, console: Console) -> Result<
             let intermediates = read_authorities(&intermediates)?;
             let mut opened = card.open()?;
             let new = card_of(&opened.certificate()?)?;
+            if let Some(obstacle) =
+                obstacle_to_binding(&opened.certificate()?, &intermediates, kind.into(), &desk.cluster)
+            {
+                console
+                    .warn(format!("the sites will refuse this card while the cluster pins the same CAs: {obstacle}"));
+            }
             let position = CardPosition::ask(&desk.connection, credential, new).await;
             let needs_notice = needs_notice(position, new, with_notice, &order, console)?;
             let cluster = desk.cluster.cluster;

@@ -76,7 +76,7 @@ fn read(path: &Path) -> Result<Blob, CommandError> {
 }
 
 /// Returns true if the content is an XML document, in any encoding, rather than CSV data.
-fn is_xml(content: &[u8]) -> bool {
+pub(super) fn is_xml(content: &[u8]) -> bool {
     let first =
         content.iter().find(|byte| !byte.is_ascii_whitespace() && ![0, 0xef, 0xbb, 0xbf, 0xfe, 0xff].contains(*byte));
     first == Some(&b'<')

@@ -1,6 +1,8 @@
 //! `warifu terminal`: the commands for a machine at a clinic or pharmacy.
 
+mod adapter;
 mod by_agent;
+mod check;
 mod credential;
 mod handover;
 mod login;
@@ -21,7 +23,9 @@ use warifu_desk::directory::terminals;
 use warifu_pki::Certificate;
 use warifu_protocol::{Name, Note, OrderCommand, PublicKey, TerminalId};
 
+use self::adapter::{AdapterArgs, prepare_adapter};
 use self::by_agent::sign_by_agent;
+use self::check::{CheckArgs, check};
 use self::credential::{CredentialArgs, credential};
 use self::handover::{CancelCardArgs, HandoverArgs, cancel_card, handover};
 use self::login::{LoginArgs, login};
@@ -119,6 +123,18 @@ pub(crate) enum TerminalCommand {
         Example:\n  \
         warifu terminal serve --config agent.toml")]
     Serve(ServeArgs),
+    /// Prepare this machine for software that calls the national remote-signing adapter (for administrators)
+    #[command(after_help = "It writes a TLS certificate for the adapter's host name, has this machine trust it, and \
+        adds the name to the hosts file. It shows these changes first.\n\n\
+        Example:\n  \
+        warifu terminal prepare-adapter --config agent.toml")]
+    PrepareAdapter(AdapterArgs),
+    /// Check the data of documents as signing does, without an agent, a login or a signature
+    #[command(after_help = "The exit code is 1 if any file is refused. Warnings do not change it.\n\n\
+        Examples:\n  \
+        warifu terminal check prescription.csv\n  \
+        warifu terminal check --kind dispensing --json dispensing.csv dispensed.xml")]
+    Check(CheckArgs),
     /// Sign a document, through the agent or with a session file
     #[command(after_help = "If the outcome is unknown, run the same command again. It resends the same request, so \
         the document is signed only once.\n\n\
@@ -226,6 +242,8 @@ pub(crate) async fn run(command: TerminalCommand, console: Console) -> Result<()
         TerminalCommand::Login(args) => login(&args, console).await,
         TerminalCommand::Credential(args) => credential(&args, console).await,
         TerminalCommand::Serve(args) => serve(&args, console).await,
+        TerminalCommand::PrepareAdapter(args) => prepare_adapter(&args, console),
+        TerminalCommand::Check(args) => check(&args, console),
         TerminalCommand::Sign(args) => match &args.holder {
             Some(holder) => sign_by_agent(&args, holder, console).await,
             None => sign(&args, console).await,

@@ -12,7 +12,9 @@ use warifu_client::terminal::{
     Draft, Numbering, Prepared, SessionFile, SessionSecret, SignedDocument, TerminalError, trust_anchors,
 };
 use warifu_client::verify::{Concern, Decision, Overrides, Signatory, Waiver, Waivers, Warning};
-use warifu_document::{DOCUMENT_FILE_BYTES_MAX, SignaturePlace, XmlDocument, canonical_digest, to_utf8};
+use warifu_document::{
+    CheckedData, DOCUMENT_FILE_BYTES_MAX, SignaturePlace, XmlDocument, canonical_digest, check_data_inside, to_utf8,
+};
 use warifu_pki::{Certificate, TrustAnchor};
 use warifu_protocol::{DocumentId, DocumentKind, Name, Request, SessionId, UnixMillis};
 
@@ -127,7 +129,7 @@ pub(super) async fn sign(args: &SignArgs, console: Console) -> Result<(), Comman
     }
     let kind = kind.into();
     let xml = read_document(&args.document, console)?;
-    warifu_document::check_not_cut_off(&xml, kind).map_err(TerminalError::from)?;
+    let checked = check_data_inside(&xml, kind).map_err(TerminalError::from)?;
     let client = args.connection.client()?;
     if out.exists() {
         return Err(
@@ -142,14 +144,14 @@ pub(super) async fn sign(args: &SignArgs, console: Console) -> Result<(), Comman
     }
     let intermediates = read_intermediates(&args.intermediates)?;
     let anchors = trust_anchors(&file.secret.anchors)?;
-    let mut decision = decide(args, kind, &xml, &file.secret, &client).await?;
+    let mut decision = decide(args, &checked, &xml, &file.secret, &client).await?;
     // The doctor's CA may have been pinned since the login.
     if decision.objection.as_ref().is_some_and(|objection| objection.concern == Concern::IssuerUnknown)
         && let Some(genesis) = &args.genesis
         && let Some(current) = roster::proved(load_genesis(genesis)?, args.roster.as_deref(), &client, console).await?
     {
         file.secret.follow(&current)?;
-        decision = decide(args, kind, &xml, &file.secret, &client).await?;
+        decision = decide(args, &checked, &xml, &file.secret, &client).await?;
     }
     if let Some(objection) = decision.objection {
         return Err(CommandError::NotSigned(objection));
@@ -169,7 +171,8 @@ pub(super) async fn sign(args: &SignArgs, console: Console) -> Result<(), Comman
     files::write_new(out, signed.xml.as_bytes(), MODE_PERSONAL)?;
     // Settled only after the document is saved, so that a failed write can be retried.
     file.settle(&prepared.request)?;
-    let warnings = Vec::from_iter(decision.concerns.into_iter().map(Warning::from));
+    let warnings =
+        Vec::from_iter(decision.concerns.into_iter().map(Warning::from).chain(Warning::of_data(&checked, now())));
     print_warnings(&warnings, decision.waived, console);
     let certificate = &signed.certificate;
     let data = Signed {
@@ -197,7 +200,7 @@ pub(super) async fn sign(args: &SignArgs, console: Console) -> Result<(), Comman
 /// Decides on a document as an agent does.
 async fn decide(
     args: &SignArgs,
-    kind: DocumentKind,
+    checked: &CheckedData,
     xml: &str,
     session: &SessionSecret,
     client: &ApiClient,
@@ -205,8 +208,8 @@ async fn decide(
     let signatory = Signatory { name: session.name.as_deref(), facility: session.statement.facility.as_str() };
     let named = args.waivers().accepting_unverified(args.accept_unverified_prescription);
     let overrides = Overrides { named, allow_mismatch: false };
-    if kind == DocumentKind::Prescription {
-        return Ok(Decision::of(signatory.concerns_of_prescription(xml), None, overrides));
+    if let Some(prescriber) = &checked.prescriber {
+        return Ok(Decision::of(signatory.concerns_of_prescription(prescriber, Some(xml)), None, overrides));
     }
     let verifier = args.verdict.verifier(&session.anchors, None).await?;
     let (mut report, concerns) = verifier.verify_draft(xml.as_bytes(), signatory, now());

@@ -32,7 +32,7 @@ async fn clinic_day_signs_each_document_exactly_once() -> anyhow::Result<()> {
     ensure!(document_of_one != signed(&two)?);
     run.must_be_valid(&document_of_one)?;
     ensure!(signed(&agent.sign("dr-1", "visit-1")?)? == document_of_one);
-    let other = document_of("SJ1\n1,2\n", "dr-1", "visit-1");
+    let other = document_of(&sample::prescription_data().replace(",3,1,", ",4,1,"), "dr-1", "visit-1");
     must_fail_with(&agent.call("POST /v1/sign", &other)?, "id-in-use", "no")?;
     agent.must_be_at("dr-1", 2, "one number was used")?;
 

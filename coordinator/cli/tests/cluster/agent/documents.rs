@@ -12,6 +12,7 @@ async fn every_interface_signs_documents_or_explains_refusal() -> anyhow::Result
     let doctor = run.holder("dr-1", "Medical Doctor").await?;
     let config = configure(&run, "machine", &[(&doctor, true)])?;
     let agent = Agent::start(&config, None)?;
+    check_without_login(&agent)?;
     ensure!(agent.log_in("dr-1")?.0 == 200);
 
     // A batch: each with its own outcome, in order, and one document twice.
@@ -114,6 +115,10 @@ async fn every_interface_signs_documents_or_explains_refusal() -> anyhow::Result
     for (data, code) in table {
         let body = json!({ "holder": "dr-1", "csv": BASE64.encode(data) });
         must_fail_with(&agent.call("POST /v1/sign", &body)?, code, "no")?;
+        if code != "csv-too-large" {
+            let inside = json!({ "holder": "dr-1", "xml": BASE64.encode(warifu_document::prescription_of_data(data)) });
+            must_fail_with(&agent.call("POST /v1/sign", &inside)?, code, "no")?;
+        }
     }
     agent.must_be_at("dr-1", number, "nothing of it used a number")?;
 
@@ -150,6 +155,18 @@ async fn every_interface_signs_documents_or_explains_refusal() -> anyhow::Result
         ensure!(signed(&slow.sign("dr-1", "late")?)? == by_folder, "a file takes over the request that has its name");
     }
     Ok(())
+}
+
+fn check_without_login(agent: &Agent) -> anyhow::Result<()> {
+    let today = sample::prescription_data_on(warifu_client::clock::now());
+    let check = |data: &str| agent.call("POST /v1/check", &json!({ "csv": BASE64.encode(data) }));
+    ensure_eq!(check(&today)?, (200, json!({ "warnings": [] })));
+    ensure_eq!(check(sample::prescription_data())?.1["warnings"][0]["code"], "issue-date-differs");
+    let shifted = check(&today.replace(",3,1,", ",1,000,1,"))?;
+    must_fail_with(&shifted, "csv-bad-line", "no")?;
+    must_contain(&shifted.1.to_string(), &["レコード201、第10項目", "record 201, field 10"])?;
+    let xml = sample::new_prescription().replace(&BASE64.encode(sample::prescription_data()), "System.Byte[]");
+    must_fail_with(&agent.call("POST /v1/check", &json!({ "xml": BASE64.encode(xml) }))?, "csv-not-base64", "no")
 }
 
 /// A program that does not wait for its document finds it signed when it asks again.

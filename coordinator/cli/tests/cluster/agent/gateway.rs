@@ -172,7 +172,11 @@ fn tenants_are_apart(hospital: &Hospital, run: &Running, first: &[u8]) -> anyhow
 
 /// One holder's document hangs on its way to the cluster, and her application keeps sending more.
 fn one_holder_holds_up_no_other(hospital: &Hospital, has_stalled: &AtomicBool) -> anyhow::Result<()> {
-    let large = document_of(&format!("SJ1\n{}", "1,0123456789012345678901234567890\n".repeat(15_000)), "dr-2", "large");
+    let large = document_of(
+        &(sample::prescription_data().to_owned() + &"302,1,012345678901234567890123456\n".repeat(15_000)),
+        "dr-2",
+        "large",
+    );
     let is_busy =
         |answer: &(u16, Value)| answer.1["detail"].as_str().is_some_and(|text| text.contains("too many requests"));
     let was_refused = AtomicBool::new(false);

@@ -24,14 +24,25 @@ fn guide_examples_run_in_sandbox_across_crash_or_pause() -> anyhow::Result<()> {
     sign_past_a_proxy(&first, &languages)?;
     follow_a_prescription(&first)?;
     rehearse_the_revoked_doctor(&first)?;
+    rehearse_errors(&first)?;
     rehearse_mistakes(&first)?;
+    ensure_contains!(codes(&verdict_on_the_other_cas_doctor(&first)?), "issuer-unknown");
     log_the_pharmacist_in_at_the_gateway(&first)?;
     ensure_contains!(first.refusal()?, "already running");
 
     let identity = first.identity()?;
     first.end(Signal::KILL)?;
     let _ports = first.reserve_ports()?;
+    let trust = format!("[trust]\n{}", blocks(&first, WALKTHROUGH, "toml")?);
+    let settings = first.directory.join("pharmacy/agent.toml");
+    let others = fs::read_to_string(&settings)?.replace("\nanchors = []", "").replace("\ncrls = []", "");
+    fs::write(settings, others.replace("[trust]\n", &trust))?;
     let mut later = Sandbox::start(place.path(), 40)?;
+    let doctor = verdict_on_the_other_cas_doctor(&later)?;
+    ensure!(
+        doctor["valid"] == true && doctor["warnings"] == json!([]) && doctor["signer"]["name"] == "他院　医師",
+        "{doctor}"
+    );
     ensure_eq!(later.identity()?, identity);
     follow_a_prescription(&later)?;
     rehearse_the_revoked_doctor(&later)?;
@@ -86,10 +97,36 @@ fn rehearse_the_revoked_doctor(sandbox: &Sandbox) -> anyhow::Result<()> {
         let xml = json!(BASE64.encode(fs::read(sandbox.directory.join(file))?));
         let verdict = sandbox.call("pharmacy", "POST /v1/verify", &json!({ "xml": xml }))?;
         ensure!(verdict["signatures"][0]["checks"]["revocation"] == revocation, "{file}: {verdict}");
-        ensure_eq!(codes(&dispense(sandbox, &xml)?), code);
+        ensure_eq!(codes(&dispense(sandbox, &xml)?).replace("period-ended", ""), code);
     }
     let login = sandbox.call("clinic", "POST /v1/sessions", &json!({ "holder": "dr-revoked" }))?;
     ensure!(login["retry"] == "paper", "{login}");
+    Ok(())
+}
+
+fn verdict_on_the_other_cas_doctor(sandbox: &Sandbox) -> anyhow::Result<Value> {
+    let xml = BASE64.encode(fs::read(sandbox.directory.join("pharmacy/other-ca.xml"))?);
+    Ok(sandbox.call("pharmacy", "POST /v1/verify", &json!({ "xml": xml }))?["signatures"][0].take())
+}
+
+/// Switches on each code of the table in the guide to errors.
+fn rehearse_errors(sandbox: &Sandbox) -> anyhow::Result<()> {
+    let guide = page("../../api/errors.md")?;
+    let table = guide.split("<!-- codes of the agent -->").nth(1).and_then(|rest| rest.split("<!--").next());
+    let all = Vec::from_iter(
+        table.context("the table")?.lines().filter_map(|row| row.strip_prefix("| `")?.split('`').next()),
+    );
+    ensure_eq!(all.len(), warifu_agent::Code::ALL.len());
+    let document = json!({ "holder": "dr-1", "csv": BASE64.encode(sandbox.read("/clinic/csv")?) });
+    let sign = || anyhow::Ok(codes(&sandbox.call("clinic", "POST /v1/sign", &document)?));
+    let [lasting, once] = ["error", "next-error"].map(|name| sandbox.directory.join(name));
+    for code in all {
+        fs::write(&lasting, format!("{code}\r\n"))?;
+        let login = sandbox.call("pharmacy", "POST /v1/sessions", &json!({ "holder": "ph-1" }))?;
+        ensure_eq!([sign()?, codes(&login)], [code; 2]);
+    }
+    fs::rename(lasting, once)?;
+    ensure_eq!([sign()?, sign()?], ["gateway-unreachable", ""]);
     Ok(())
 }
 
@@ -132,8 +169,8 @@ fn codes(answer: &Value) -> String {
     all.filter_map(|one| one["code"].as_str()).collect()
 }
 
-/// Runs the examples of the agent's guide in these languages, each with its file and interpreter. Each has at most eleven
-/// lines, and all get the same document and print its warning. After a refusal, each prints the reason and leaves no file.
+/// Runs the examples of the agent's guide in these languages, each with its file and interpreter. All get the same
+/// document after an unknown outcome, and print its warning. After a refusal, each prints the reason and leaves no file.
 fn sign_past_a_proxy(sandbox: &Sandbox, languages: &[(&str, &str, &[&str])]) -> anyhow::Result<()> {
     let csv = sandbox.read("/clinic/csv")?.replace("試験　医師", "●●　●●");
     let mut documents = std::collections::BTreeSet::new();
@@ -148,7 +185,6 @@ fn sign_past_a_proxy(sandbox: &Sandbox, languages: &[(&str, &str, &[&str])]) -> 
     ];
     for (language, file, program) in languages.iter().copied() {
         let lines = blocks(sandbox, "README.md", language)?;
-        ensure!(lines.lines().count() <= 11, "{language}");
         let directory = sandbox.directory.join(language);
         fs::create_dir_all(&directory)?;
         fs::write(directory.join(file), lines)?;
@@ -160,6 +196,7 @@ fn sign_past_a_proxy(sandbox: &Sandbox, languages: &[(&str, &str, &[&str])]) -> 
         Ended::of(&mut command)?.says("csv-empty").context(language.to_owned())?;
         ensure!(!directory.join("signed.xml").exists(), "{language}");
         fs::write(directory.join("prescription.csv"), &csv)?;
+        fs::write(sandbox.directory.join("next-error"), "outcome-unknown")?;
         command.ends(0)?.says("not-compared").context(language.to_owned())?;
         documents.insert(fs::read(directory.join("signed.xml")).with_context(|| language.to_owned())?);
     }

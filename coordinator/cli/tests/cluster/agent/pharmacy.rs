@@ -236,7 +236,7 @@ async fn another_doctor_or_facility(run: &Running, hospital: &Hospital, gateway:
             ("試験　医師", "試●　医師", ["", ""]),
             ("", "", ["", ""]),
         ] {
-            let csv = BASE64.encode(sample::prescription_data().replace(from, to));
+            let csv = BASE64.encode(sample::prescription_data_on(now()).replace(from, to));
             let found =
                 hospital.codes(&json!({ "holder": "dr-1", "id": warifu_trial::cluster::document_id(), "csv": csv }))?;
             ensure!(found == codes[usize::from(is_strict)], "{to}: {found}");
@@ -278,8 +278,10 @@ fn another_prescription_or_patient(hospital: &Hospital) -> anyhow::Result<()> {
 }
 
 /// The pharmacist works at the hospital.
+/// Its day lies in the period of the sample prescription.
 fn dispensing_data(prescription_id: &str) -> String {
-    sample::dispensing_data_on(now(), prescription_id).replace("薬局,13,4,", "薬局,13,1,")
+    sample::dispensing_data_on(crate::offline::verify::support::SIGNING_TIME, prescription_id)
+        .replace("薬局,13,4,", "薬局,13,1,")
 }
 
 fn dispensing(prescription: &str) -> anyhow::Result<Value> {

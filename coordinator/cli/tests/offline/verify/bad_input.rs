@@ -166,7 +166,7 @@ fn what_is_not_a_document_is_refused_with_the_reason() {
     assert_refused(vec![
         ("empty", String::new(), "empty"),
         ("not XML", "hello".to_owned(), "well-formed"),
-        ("huge", " ".repeat(DOCUMENT_BYTES_MAX + 1), "the limit is"),
+        ("huge", " ".repeat(DOCUMENT_BYTES_MAX + 1), "more than the 4194304 bytes"),
         ("truncated", good[..good.len() - 20].to_owned(), "well-formed"),
         ("a DTD", after_declaration("<!DOCTYPE Document>"), "DTD"),
         ("an entity bomb", bomb, "DTD"),

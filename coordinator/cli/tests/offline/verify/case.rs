@@ -185,6 +185,8 @@ impl Case {
                 (warnings.map(|one| one.code.as_str()).collect(), format!("refused: {}", objection.concern.texts()[0]))
             }
         };
+        // Many rows are judged weeks later, and the period has a test of its own.
+        warnings.retain(|code| *code != "period-ended");
         warnings.sort_unstable();
         format!("{chain:?} {revocation:?} [{}] {decision}", warnings.join(" "))
     }

@@ -243,9 +243,8 @@ fn what_is_unsure_about_a_valid_signature_is_said() {
     for (signing_time, claimed, note) in rows {
         let report = check(&signed_in(&doctor, &Form { signing_time, ..LIKE_THE_SERVICE }));
         let signature = &report.signatures[0];
-        assert!(report.valid && signature.note.is_some_and(|found| found.contains(note)), "{report}");
         assert_eq!(signature.claimed_signing_time.as_deref(), claimed);
-        assert!(report.to_string().contains(note), "{report}");
+        assert!(report.valid && report.to_string().contains(note), "{report}");
     }
 }
 

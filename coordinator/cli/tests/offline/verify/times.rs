@@ -218,3 +218,43 @@ fn no_timestamp_spares_a_prescription_whose_day_of_issue_is_unreadable() {
     let case = case.trusting(&[&ca.der]).knowing([ca.crl(&[entry(DOCTOR, 5, Superseded)])]);
     must_judge([("an era", case, "Passed NotChecked [issue-date-differs revoked-unproven] refused: revoked-unproven")]);
 }
+
+#[test]
+fn a_root_that_was_issued_again_vouches_for_what_was_stamped_before() {
+    let (root, signing) = (Ca::new("Root"), Ca::new("Signing"));
+    let starting_later = |params: &mut rcgen::CertificateParams| set_validity(params, hour(24), hour(1000));
+    let (root_again, signing_again) =
+        (root.link_with(2, &root, starting_later), root.link_with(3, &signing, starting_later));
+    let case = signing.prescription().stamped(1);
+    let under = |cas: &[&Vec<u8>]| case.trusting(cas).knowing([signing.crl(&[]), root.crl(&[])]);
+    must_judge([
+        ("the root", under(&[&root_again, &root.link(4, &signing)]), CLEAN),
+        ("a CA below the root is no anchor", under(&[&root.der, &signing_again]), BAD_CHAIN),
+    ]);
+}
+
+#[test]
+fn a_verdict_names_the_doctor_and_warns_once_the_period_has_ended() {
+    let ca = Ca::new("Signing");
+    let signed = |last_day: &str| {
+        let data = sample::prescription_data().replace("\n101,", &format!("\n{last_day}101,"));
+        let xml = warifu_document::prescription_of_data(data.as_bytes());
+        ca.rsa_doctor(DOCTOR, NAME).sign(&xml, DocumentKind::Prescription)
+    };
+    let warns = |xml: String, now| {
+        let report = Case::of(xml).trusting(&[&ca.der]).with(|case| case.now = now).report();
+        assert!(
+            report.signatures[0].signer.as_ref().unwrap().name == Some(NAME.into())
+                && report.to_string().contains(NAME)
+        );
+        report.signatures[0].has_concern(warifu_client::verify::Concern::PeriodEnded)
+    };
+    // Hour 0 is 09:00 on the day of issue.
+    assert_eq!([86, 87].map(|now| warns(signed(""), now)), [false, true]);
+    assert_eq!([206, 207].map(|now| warns(signed("52,20260409\n"), now)), [false, true]);
+    let dispensed = |at| {
+        let data = sample::dispensing_data_on(hour(at), "");
+        warifu_document::dispensing_of_data(data.as_bytes(), &signed("")).unwrap()
+    };
+    assert_eq!([86, 87].map(|at| warns(dispensed(at), 1000)), [false, true], "the day of dispensing counts");
+}

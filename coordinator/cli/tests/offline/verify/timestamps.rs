@@ -8,14 +8,14 @@ use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD as BASE64;
 use const_oid::db::rfc5280::ID_KP_TIME_STAMPING;
 use der::Encode as _;
-use rcgen::{CertificateParams, CustomExtension, IsCa, RevocationReason};
+use rcgen::{CertificateParams, CustomExtension, IsCa, RevocationReason, RevokedCertParams};
 use warifu_client::verify::{Check, Concern, Report, TimestampReport, Verifier, VerifyOptions, Waiver};
 use warifu_document::signature::{SignatureTimestamp, Unsigned, instant};
 use warifu_document::{Canonicalization, SignaturePlace, XmlDocument, sample};
 use warifu_pki::{Certificate, Crl, Profile};
 use warifu_prescription::uri;
 use warifu_protocol::{AnchorKind, DocumentKind, UnixMillis};
-use warifu_testkit::{Ca, DAY, HOUR, NOW, set_validity, trial_key_pair};
+use warifu_testkit::{Ca, DAY, HOUR, NOW, revoked, set_validity, trial_key_pair};
 use warifu_trial::pki::TimestampSigner;
 
 use super::support::{self, DISPENSING_ID, SIGNING_TIME, problems, signed_prescription};
@@ -219,19 +219,37 @@ fn a_tokens_path_is_judged_at_the_tokens_time() {
 }
 
 #[test]
-fn any_known_revocation_of_its_authority_voids_a_token() {
-    use RevocationReason::{CertificateHold, CessationOfOperation, KeyCompromise};
-    for reason in [KeyCompromise, CessationOfOperation, CertificateHold] {
+fn a_token_outlasts_only_a_later_routine_revocation_of_its_authority() {
+    use RevocationReason::{CertificateHold, CessationOfOperation, KeyCompromise, Superseded};
+    let (before, after) = (STAMPED_AT.minus(HOUR), STAMPED_AT.plus(HOUR));
+    for (reason, at, counts) in [
+        (Some(CessationOfOperation), after, true),
+        (Some(Superseded), after, true),
+        (Some(CessationOfOperation), before, false),
+        (Some(KeyCompromise), after, false),
+        (Some(CertificateHold), after, false),
+        (None, after, false),
+    ] {
         let pharmacy = Pharmacy::new();
-        let crl = pharmacy.timestamp_ca.crl_with(1, STAMPED_AT.plus(DAY), &[SERIAL], |list| {
-            list.revoked_certs[0].reason_code = Some(reason);
+        let crl = pharmacy.timestamp_ca.crl_with(1, STAMPED_AT.plus(DAY), &[], |list| {
+            list.revoked_certs = vec![RevokedCertParams { reason_code: reason, ..revoked(SERIAL.into(), at) }];
         });
+        let judge =
+            |xml: &str| if counts { drop(pharmacy.assert_counts(xml)) } else { pharmacy.assert_void(xml, "revoked") };
         let xml = pharmacy.stamped();
-        pharmacy.assert_void(&with_property(&xml, "RevocationValues", "EncapsulatedCRLValue", &crl, 1), "revoked");
+        judge(&with_property(&xml, "RevocationValues", "EncapsulatedCRLValue", &crl, 1));
         pharmacy.assert_counts(&xml);
         pharmacy.verifier.add_crl(&Crl::parse_in(Profile::RelyingParty, &crl).unwrap(), TODAY).unwrap();
-        pharmacy.assert_void(&xml, "revoked");
+        judge(&xml);
     }
+}
+
+#[test]
+fn a_timestamp_ca_that_was_issued_again_vouches_for_earlier_tokens() {
+    let again =
+        Ca::with(AnchorKind::HpkiSigning, "CA", |params| set_validity(params, TODAY.minus(DAY), TODAY.plus(DAY)));
+    let pharmacy = Pharmacy::trusting(again);
+    pharmacy.assert_counts(&pharmacy.stamped_under(&pharmacy.timestamp_ca, |params| set_validity(params, NOW, TODAY)));
 }
 
 #[test]

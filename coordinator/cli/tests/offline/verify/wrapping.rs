@@ -72,7 +72,11 @@ fn real_serializer_output_is_dispensed_validly_for_jdk() {
         let file = std::fs::read(format!("{}/tests/serializers/{name}", env!("CARGO_MANIFEST_DIR"))).unwrap();
         let xml = to_utf8(&file).unwrap();
         let warning = (xml.contains("xml:lang") || xml.contains("&#13;")).then_some(Concern::NotDispensable);
-        assert_eq!(NOBODY.concerns_of_prescription(&xml)[1..], *warning.as_slice(), "{name}");
+        assert_eq!(
+            NOBODY.concerns_of_prescription(&Prescriber::default(), Some(&xml))[1..],
+            *warning.as_slice(),
+            "{name}"
+        );
         (name, must_dispense(&doctor.sign(&xml, DocumentKind::Prescription), &pharmacist), "valid 2")
     });
     jdk_must_judge(&records);

@@ -174,7 +174,7 @@ impl Description {
                     }
                     true
                 }
-                (remark, _) if REMARKS.contains(&remark) => true,
+                (remark, _) if REMARKS.contains(&remark) || remark.starts_with("x-") => true,
                 _ => panic!("{place}: `{word}` is not understood"),
             };
             if !fits {

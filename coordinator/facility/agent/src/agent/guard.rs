@@ -1,6 +1,7 @@
 //! Access control. The agent serves local applications that have a token, and its own pages. Other web pages must be
 //! able neither to sign nor to learn who the holders are.
 
+use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::sync::Arc;
 
@@ -12,14 +13,15 @@ use http::header::{
     ACCESS_CONTROL_EXPOSE_HEADERS, ORIGIN, VARY,
 };
 use http::{HeaderMap, HeaderName, HeaderValue, Method, StatusCode};
-use warifu_client::files::{self, FileError};
+use warifu_client::files;
 use warifu_pages::loopback::{OwnNames, protect_page, protect_response};
 use warifu_protocol::Name;
 use warifu_protocol::canonical::sha256;
 
 use crate::shared::activity::RefusalLog;
-use crate::shared::api::WARNINGS_HEADER;
-use crate::shared::config::AgentConfig;
+use crate::shared::api::{OnlyHolder, WARNINGS_HEADER};
+use crate::shared::config::{AgentConfig, ApplicationEntry, inconsistent};
+use crate::shared::error::AgentError;
 use crate::shared::error_body::{Code, ErrorBody};
 use crate::shared::tokens::{TOKENS_DIRECTORY, is_at, issue_token, token_digest};
 
@@ -29,26 +31,34 @@ pub(crate) struct Guard {
     names: OwnNames,
     /// Origins of web pages that may call.
     origins: Vec<String>,
-    /// SHA-256 of each application's token, so that the timing of a comparison reveals nothing.
-    tokens: Vec<[u8; 32]>,
+    /// The applications by the SHA-256 of their tokens, so that the timing of a comparison reveals nothing.
+    tokens: BTreeMap<[u8; 32], ApplicationEntry>,
     log: RefusalLog,
 }
 
 impl Guard {
     /// Reads the applications' tokens, and generates those that are missing.
-    pub(crate) fn open(config: &AgentConfig) -> Result<Self, FileError> {
+    pub(crate) fn open(config: &AgentConfig) -> Result<Self, AgentError> {
         let directory = config.state.join(TOKENS_DIRECTORY);
         files::make_directory(&directory)?;
-        let command: Name = COMMAND.parse().expect("a name");
-        let tokens = config.applications.iter().chain([&command]);
-        let tokens = tokens.map(|application| Ok(sha256(issue_token(&directory, application)?.as_bytes())));
-        let tokens = tokens.collect::<Result<_, FileError>>()?;
+        let (command, mut tokens) =
+            (ApplicationEntry::ForEveryHolder(COMMAND.parse().expect("a name")), BTreeMap::new());
+        for application in config.applications.iter().chain([&command]) {
+            let digest = sha256(issue_token(&directory, application.name())?.as_bytes());
+            let other = tokens.insert(digest, application.clone());
+            if let Some(other) = other.filter(|other| other.only_holder() != application.only_holder()) {
+                let (one, other) = (application.name(), other.name());
+                return Err(inconsistent(format!(
+                    "gives {other} and {one} one token for different holders; each needs a name and a token of its own"
+                )));
+            }
+        }
         Ok(Self { origins: config.origins.clone(), tokens, ..Self::for_pages(config.listen) })
     }
 
     /// Returns a guard that accepts no application.
     pub(crate) fn for_pages(listen: SocketAddr) -> Self {
-        Self { names: OwnNames::of(listen), origins: Vec::new(), tokens: Vec::new(), log: RefusalLog::default() }
+        Self { names: OwnNames::of(listen), origins: Vec::new(), tokens: BTreeMap::new(), log: RefusalLog::default() }
     }
 
     /// Returns true if a page of this origin may send requests to this path and read the responses.
@@ -57,17 +67,18 @@ impl Guard {
             || (path.starts_with(API_PREFIX) && self.origins.iter().any(|allowed| allowed == origin))
     }
 
-    fn check(&self, method: &Method, path: &str, headers: &HeaderMap) -> Result<(), ErrorBody> {
+    /// Returns the holder to whom the request's token is limited.
+    fn check(&self, method: &Method, path: &str, headers: &HeaderMap) -> Result<Option<&Name>, ErrorBody> {
         let is_foreign_page = headers.get(ORIGIN).is_some_and(|origin| !self.allows(origin, path));
         if !self.names.has_host_of(headers) || is_foreign_page {
             return Err(ErrorBody::new(Code::PageRefused));
         }
         // A CORS preflight request has no token.
-        let needs_token = path.starts_with(API_PREFIX) && method != Method::OPTIONS;
-        if needs_token && !token_digest(headers).is_some_and(|token| self.tokens.contains(&token)) {
-            return Err(ErrorBody::new(Code::ApplicationUnknown));
+        if !path.starts_with(API_PREFIX) || method == Method::OPTIONS {
+            return Ok(None);
         }
-        Ok(())
+        let application = token_digest(headers).and_then(|token| self.tokens.get(&token));
+        application.map(ApplicationEntry::only_holder).ok_or_else(|| ErrorBody::new(Code::ApplicationUnknown))
     }
 
     /// Returns true if the PIN page may redirect to this URL after a login.
@@ -77,7 +88,7 @@ impl Guard {
 }
 
 /// Passes a request to its handler or refuses it, and adds the CORS and security headers to the response.
-pub(crate) async fn guard(State(guard): State<Arc<Guard>>, request: Request, next: Next) -> Response {
+pub(crate) async fn guard(State(guard): State<Arc<Guard>>, mut request: Request, next: Next) -> Response {
     let (method, origin) = (request.method().clone(), request.headers().get(ORIGIN).cloned());
     let is_api = request.uri().path().starts_with(API_PREFIX);
     let reader = origin.clone().filter(|origin| guard.allows(origin, request.uri().path()));
@@ -86,27 +97,37 @@ pub(crate) async fn guard(State(guard): State<Arc<Guard>>, request: Request, nex
             guard.log.add(&failure, origin.as_ref().and_then(|origin| origin.to_str().ok()));
             failure.into_response()
         }
-        Ok(()) if is_api && method == Method::OPTIONS => StatusCode::NO_CONTENT.into_response(),
-        Ok(()) => next.run(request).await,
+        Ok(_) if is_api && method == Method::OPTIONS => StatusCode::NO_CONTENT.into_response(),
+        Ok(only_holder) => {
+            if let Some(holder) = only_holder {
+                request.extensions_mut().insert(OnlyHolder(holder.clone()));
+            }
+            next.run(request).await
+        }
     };
     let headers = response.headers_mut();
     protect_response(headers);
     if is_api {
-        let mut set = |name, value: &'static str| headers.insert(name, HeaderValue::from_static(value));
-        set(ACCESS_CONTROL_ALLOW_METHODS, "GET, POST, DELETE");
-        set(ACCESS_CONTROL_ALLOW_HEADERS, "authorization, content-type, warifu-api-version");
-        set(ACCESS_CONTROL_EXPOSE_HEADERS, WARNINGS_HEADER);
-        set(VARY, "origin");
-        if let Some(origin) = reader {
-            if method == Method::OPTIONS {
-                set(ALLOW_PRIVATE_NETWORK, "true");
-            }
-            headers.insert(ACCESS_CONTROL_ALLOW_ORIGIN, origin);
-        }
+        allow_reader(headers, reader, method == Method::OPTIONS);
     } else {
         protect_page(headers);
     }
     response
+}
+
+/// Adds the CORS headers. Only a page at the origin `reader` can read the response.
+pub(crate) fn allow_reader(headers: &mut HeaderMap, reader: Option<HeaderValue>, is_preflight: bool) {
+    let mut set = |name, value: &'static str| headers.insert(name, HeaderValue::from_static(value));
+    set(ACCESS_CONTROL_ALLOW_METHODS, "GET, POST, DELETE");
+    set(ACCESS_CONTROL_ALLOW_HEADERS, "authorization, content-type, warifu-api-version");
+    set(ACCESS_CONTROL_EXPOSE_HEADERS, WARNINGS_HEADER);
+    set(VARY, "origin");
+    if let Some(origin) = reader {
+        if is_preflight {
+            set(ALLOW_PRIVATE_NETWORK, "true");
+        }
+        headers.insert(ACCESS_CONTROL_ALLOW_ORIGIN, origin);
+    }
 }
 
 /// Chromium asks for it before a page on the internet may call this machine (Private Network Access).
@@ -124,11 +145,12 @@ mod tests {
 
     #[test]
     fn only_local_applications_or_own_pages_are_accepted() {
-        let (origins, tokens) = (vec!["https://ehr.example".to_owned()], vec![sha256(b"good")]);
+        let application = ApplicationEntry::ForEveryHolder(warifu_testkit::name("ehr"));
+        let (origins, tokens) = (vec!["https://ehr.example".to_owned()], [(sha256(b"good"), application)].into());
         let guard = Guard { origins, tokens, ..Guard::for_pages(([127, 0, 0, 1], 1).into()) };
         let check = |path: &str, headers: &[(HeaderName, &'static str)]| {
             let headers = headers.iter().map(|(name, value)| (name.clone(), HeaderValue::from_static(value))).collect();
-            guard.check(&Method::POST, path, &headers).map_err(|failure| failure.code)
+            guard.check(&Method::POST, path, &headers).map(drop).map_err(|failure| failure.code)
         };
         let (here, good) = ((HOST, "127.0.0.1:1"), (AUTHORIZATION, "Bearer good"));
         assert_eq!(check("/v1/sign", &[here.clone(), good.clone()]), Ok(()));

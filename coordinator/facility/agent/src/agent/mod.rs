@@ -2,8 +2,10 @@
 //!
 //! 1. Pages: `guard` (access control), `pin_forms`, `pin_prompt`, `app`, `pages`, `apply`,
 //!    `relay` (the card's side of a gateway), `handover`, `home`.
-//! 2. Entry points: `http` (the routers), `folder`, `serve` (starts everything), `client` (calls a running agent).
+//! 2. Entry points: `http` (the routers), `folder`, `adapter` (the national adapter's calls), `serve` (starts everything),
+//!    `client` (calls a running agent).
 
+pub(crate) mod adapter;
 pub(crate) mod app;
 pub(crate) mod apply;
 pub(crate) mod checkup;

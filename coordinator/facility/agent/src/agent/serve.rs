@@ -9,6 +9,7 @@ use warifu_client::clock::now;
 use warifu_client::terminal::{clock_ahead, suite_refuses_clock};
 use warifu_daemon::connections::Port;
 
+use crate::agent::adapter::{Adapter, server_tls};
 use crate::agent::apply::Portal;
 use crate::agent::checkup::{Finding, Part, check_card, check_clock};
 use crate::agent::folder;
@@ -53,7 +54,11 @@ pub struct CardAgent {
 pub async fn start(mut config: AgentConfig) -> Result<Serving, AgentError> {
     let (listener, address) = listen(config.listen).await?;
     config.listen = address;
-    spawn(config, listener)
+    let adapter = match config.adapter.clone() {
+        Some(settings) => Some(Adapter::listen(settings).await?),
+        None => None,
+    };
+    spawn(config, listener, adapter)
 }
 
 /// Starts an agent that only serves gateways. It reads its files and writes none.
@@ -82,7 +87,15 @@ pub fn check(config: &AnyAgentConfig) -> Result<Vec<String>, AgentError> {
         AnyAgentConfig::Card(config) => card_relay(config).map(|_| Vec::new()),
         AnyAgentConfig::Terminal(config) => {
             let Loaded { roster, trust, .. } = Loaded::read(config.clone())?;
-            terminal_relay(config, &roster).map(|_| [warnings(config), trust.offline_warnings()].concat())
+            config.adapter.iter().try_for_each(|adapter| server_tls(&adapter.directory).map(drop))?;
+            let absent = config.folders.iter().filter(|folder| !folder.path.is_dir()).map(|folder| {
+                format!(
+                    "the folder `{}` does not exist; the agent creates it, so check the path",
+                    folder.path.display()
+                )
+            });
+            let all = [warnings(config), absent.collect(), trust.offline_warnings()];
+            terminal_relay(config, &roster).map(|_| all.concat())
         }
     }
 }
@@ -119,7 +132,7 @@ pub async fn check_machine(config: &AnyAgentConfig) -> Result<Vec<Finding>, Agen
 }
 
 /// This function is not async, so the server is compiled in this crate and not again in each caller's.
-fn spawn(config: AgentConfig, listener: TcpListener) -> Result<Serving, AgentError> {
+fn spawn(config: AgentConfig, listener: TcpListener, adapter: Option<Adapter>) -> Result<Serving, AgentError> {
     let address = config.listen;
     let agent = Arc::new(Agent::open(config)?);
     let relay = terminal_relay(&agent.config, &agent.roster)?;
@@ -131,6 +144,7 @@ fn spawn(config: AgentConfig, listener: TcpListener) -> Result<Serving, AgentErr
         Port::new(CONNECTIONS_MAX),
         router(Arc::clone(&agent), relay, Guard::open(&agent.config)?, ids.clone()),
     );
+    adapter.map(|adapter| adapter.serve(Arc::clone(&agent), &mut tasks)).transpose()?;
     for (index, ids) in ids.iter().cycle().take(agent.folders.len()).cloned().enumerate() {
         let agent = Arc::clone(&agent);
         tasks.spawn(async move {

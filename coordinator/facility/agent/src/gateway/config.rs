@@ -8,8 +8,8 @@ use warifu_daemon::LogSettings;
 use warifu_protocol::{CredentialId, Name, SpkiHash};
 
 use crate::shared::config::{
-    ALLOWED_WITHOUT_CARDS, AgentConfig, CoordinatorsConfig, HolderConfig, TrustConfig, directory_of, gateway_url,
-    inconsistent, listen_default, origin_of, read, require_some, unique,
+    ALLOWED_WITHOUT_CARDS, AgentConfig, ApplicationEntry, CoordinatorsConfig, HolderConfig, TrustConfig, directory_of,
+    gateway_url, inconsistent, listen_default, origin_of, read, require_some, unique,
 };
 use crate::shared::error::AgentError;
 
@@ -29,6 +29,9 @@ pub struct GatewayConfig {
     /// The address of `/metrics`, `/healthz` and `/readyz`.
     #[serde(default = "metrics_default")]
     pub metrics: SocketAddr,
+    /// The directory of a sandbox, whose files switch errors on.
+    #[serde(skip)]
+    pub error_switches: Option<PathBuf>,
     /// The loopback port of the agent on the holders' machines.
     #[serde(default = "agent_port_default")]
     pub agent_port: u16,
@@ -211,7 +214,7 @@ impl GatewayConfig {
             terminal_key: facility.terminal_key.clone(),
             genesis: self.genesis.clone(),
             roster: self.roster.clone(),
-            applications: applications.map(|application| application.name.clone()).collect(),
+            applications: applications.map(|one| ApplicationEntry::ForEveryHolder(one.name.clone())).collect(),
             origins: Vec::new(),
             browser: false,
             coordinators,
@@ -226,6 +229,8 @@ impl GatewayConfig {
             reader: None,
             refuse_mismatch: facility.refuse_mismatch,
             trust: self.trust.clone(),
+            adapter: None,
+            error_switches: self.error_switches.clone(),
         }
     }
 }

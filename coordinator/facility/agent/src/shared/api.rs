@@ -17,15 +17,16 @@ use tokio::task::block_in_place;
 use tower::limit::GlobalConcurrencyLimitLayer;
 use utoipa::ToSchema;
 use warifu_client::clock::now;
-use warifu_client::verify::Report;
+use warifu_client::verify::{Report, Warning};
+use warifu_document::{check_data, check_data_inside, to_utf8};
 use warifu_protocol::Name;
 
 use crate::shared::body::{BODY_BYTES_MAX, Bodies, Received, SMALL_BYTES_MAX};
 use crate::shared::error_body::{Code, ErrorBody};
 use crate::shared::holder_state::PLACES;
 use crate::shared::messages::{
-    BatchRequest, BatchResponse, DocumentRequest, HOURS_DEFAULT, SessionRequest, SessionResponse, SignedResponse,
-    SigningOutcome, StatusResponse, VerifyRequest,
+    BatchRequest, BatchResponse, DataAccepted, DataToCheck, DocumentRequest, HOURS_DEFAULT, NewSession,
+    SessionResponse, SignedResponse, SigningOutcome, StatusResponse, VerifyRequest,
 };
 use crate::shared::server::run_to_completion;
 use crate::shared::sessions::Agent;
@@ -48,6 +49,20 @@ pub(crate) trait Tenant: Send + Sync {
 
 type Caller = Option<Extension<Arc<dyn Tenant>>>;
 
+/// The holder to whom a request's token is limited. The agent's guard puts it among the request's extensions.
+#[derive(Clone)]
+pub(crate) struct OnlyHolder(pub(crate) Name);
+
+type Limit = Option<Extension<OnlyHolder>>;
+
+/// It gives the same error for a holder who does not exist, so that the token cannot find out who does.
+fn check_limit(limit: &Limit, holder: &Name) -> Result<(), ErrorBody> {
+    match limit {
+        Some(Extension(OnlyHolder(own))) if own != holder => Err(ErrorBody::new(Code::HolderRefused)),
+        _ => Ok(()),
+    }
+}
+
 /// Builds the routes under `/v1`. The caller adds access control.
 pub(crate) fn routes(agent: Arc<Agent>) -> Router {
     // One holder could fill a group's limit, so a gateway limits each holder instead.
@@ -55,6 +70,7 @@ pub(crate) fn routes(agent: Arc<Agent>) -> Router {
     let documents = Router::new()
         .route("/v1/sign", post(sign))
         .route("/v1/sign-batch", post(sign_batch))
+        .route("/v1/check", post(check_document))
         .route("/v1/verify", post(verify_document));
     let reports = Router::new().route("/v1/status", get(status)).route("/v1/diagnostics", get(diagnostics));
     let sessions = Router::new().route("/v1/sessions/{holder}", get(session).delete(log_out));
@@ -109,7 +125,7 @@ impl Api {
     /// Signs the documents of a request, even if its client disconnects.
     async fn sign(
         self: Arc<Self>,
-        caller: Caller,
+        (caller, limit): (Caller, Limit),
         body: Received,
         mut documents: Vec<Result<DocumentRequest, ErrorBody>>,
     ) -> Result<Vec<SigningOutcome>, ErrorBody> {
@@ -117,7 +133,8 @@ impl Api {
         let (places, mut admitted) = (if body.is_large() { PLACES_OF_LARGE_BODY } else { 1 }, BTreeMap::new());
         for (document, holder) in documents.iter_mut().zip(&holders) {
             let Some(holder) = holder else { continue };
-            if let Err(failure) = admitted.entry(holder.clone()).or_insert_with(|| self.admit(holder, places)) {
+            let admit = || check_limit(&limit, holder).and_then(|()| self.admit(holder, places));
+            if let Err(failure) = admitted.entry(holder.clone()).or_insert_with(admit) {
                 *document = Err(failure.clone());
             }
         }
@@ -163,18 +180,28 @@ fn report(
 
 /// Reports the state of the cluster, the clock, the cards and the sessions.
 #[utoipa::path(get, path = "/v1/status", responses((status = 200, description = "The state.", body = StatusResponse)))]
-async fn status(State(api): State<Arc<Api>>) -> Json<StatusResponse> {
-    Json(api.agent.status().await)
+async fn status(State(api): State<Arc<Api>>, limit: Limit) -> Json<StatusResponse> {
+    let mut status = api.agent.status().await;
+    let is_shown = |holder: &Name| check_limit(&limit, holder).is_ok();
+    status.cards.retain(|card| is_shown(&card.holder));
+    status.sessions.retain(|session| is_shown(&session.holder));
+    status.folders.retain(|folder| is_shown(&folder.holder));
+    Json(status)
 }
 
 /// Asks for a login, and waits for it.
 ///
 /// An agent opens its PIN page. Without a login in time, the response is `login-needed` with `login_url`.
-#[utoipa::path(post, path = "/v1/sessions", request_body = SessionRequest,
+#[utoipa::path(post, path = "/v1/sessions", request_body = NewSession,
     responses((status = 200, description = "The holder is logged in.", body = SessionResponse)))]
-async fn log_in(State(api): State<Arc<Api>>, caller: Caller, body: Body) -> Result<Json<SessionResponse>, ErrorBody> {
-    let SessionRequest { holder, hours, wait_seconds, renew } =
-        api.bodies.receive(body, SMALL_BYTES_MAX).await?.json()?;
+async fn log_in(
+    State(api): State<Arc<Api>>,
+    caller: Caller,
+    limit: Limit,
+    body: Body,
+) -> Result<Json<SessionResponse>, ErrorBody> {
+    let NewSession { holder, hours, wait_seconds, renew } = api.bodies.receive(body, SMALL_BYTES_MAX).await?.json()?;
+    check_limit(&limit, &holder)?;
     // A gateway cannot open a page, so its application needs the URL before it can wait.
     let wait_seconds = wait_seconds.unwrap_or(if api.agent.at_gateway { 0 } else { WAIT_SECONDS_DEFAULT });
     let busy = |_| ErrorBody::with_detail(Code::Busy, "too many requests are waiting for a login");
@@ -186,8 +213,9 @@ async fn log_in(State(api): State<Arc<Api>>, caller: Caller, body: Body) -> Resu
     report(api.agent.wait_for_login(&holder, hours, wait, renew).await, &caller, &holder, hours)
 }
 
-fn holder_of(path: Result<Path<Name>, PathRejection>) -> Result<Name, ErrorBody> {
-    path.map(|Path(holder)| holder).map_err(|_| ErrorBody::new(Code::HolderUnknown))
+fn holder_of(path: Result<Path<Name>, PathRejection>, limit: &Limit) -> Result<Name, ErrorBody> {
+    let Path(holder) = path.map_err(|_| ErrorBody::new(Code::HolderUnknown))?;
+    check_limit(limit, &holder).map(|()| holder)
 }
 
 /// Returns the holder's session if it can sign, and otherwise `login-needed` with `login_url`.
@@ -196,9 +224,10 @@ fn holder_of(path: Result<Path<Name>, PathRejection>) -> Result<Name, ErrorBody>
 async fn session(
     State(api): State<Arc<Api>>,
     caller: Caller,
+    limit: Limit,
     holder: Result<Path<Name>, PathRejection>,
 ) -> Result<Json<SessionResponse>, ErrorBody> {
-    let holder = holder_of(holder)?;
+    let holder = holder_of(holder, &limit)?;
     api.agent.check_holder_status(&*api.agent.holder(&holder)?).await?;
     report(api.agent.session(&holder), &caller, &holder, HOURS_DEFAULT)
 }
@@ -208,9 +237,10 @@ async fn session(
     responses((status = 204, description = "The holder is logged out.")))]
 async fn log_out(
     State(api): State<Arc<Api>>,
+    limit: Limit,
     holder: Result<Path<Name>, PathRejection>,
 ) -> Result<StatusCode, ErrorBody> {
-    let holder = holder_of(holder)?;
+    let holder = holder_of(holder, &limit)?;
     run_to_completion(async move { api.agent.log_out(&holder).await }).await.map(|()| StatusCode::NO_CONTENT)
 }
 
@@ -222,10 +252,11 @@ async fn log_out(
 async fn sign(
     State(api): State<Arc<Api>>,
     caller: Caller,
+    limit: Limit,
     body: Body,
 ) -> Result<(HeaderMap, Json<SignedResponse>), ErrorBody> {
     let (body, document) = api.read(body, Received::json).await?;
-    let outcomes = api.sign(caller, body, vec![Ok(document)]).await?;
+    let outcomes = api.sign((caller, limit), body, vec![Ok(document)]).await?;
     Ok((warnings_header(&outcomes), Json(SigningOutcome::only(outcomes)?)))
 }
 
@@ -235,10 +266,11 @@ async fn sign(
 async fn sign_batch(
     State(api): State<Arc<Api>>,
     caller: Caller,
+    limit: Limit,
     body: Body,
 ) -> Result<(HeaderMap, Json<BatchResponse>), ErrorBody> {
     let (body, documents) = api.read(body, Received::batch).await?;
-    let results = api.sign(caller, body, documents).await?;
+    let results = api.sign((caller, limit), body, documents).await?;
     Ok((warnings_header(&results), Json(BatchResponse { results })))
 }
 
@@ -253,6 +285,21 @@ fn warnings_header(outcomes: &[SigningOutcome]) -> HeaderMap {
         headers.insert(WARNINGS_HEADER, Vec::from_iter(codes).join(", ").try_into().expect("codes are ASCII"));
     }
     headers
+}
+
+/// Checks a document's data as signing does, without a login and without a signature.
+///
+/// Data that would be refused gets the same error. The signer and the facility that it names are not compared.
+#[utoipa::path(post, path = "/v1/check", request_body = DataToCheck,
+    responses((status = 200, description = "The check does not refuse the data.", body = DataAccepted)))]
+async fn check_document(State(api): State<Arc<Api>>, body: Body) -> Result<Json<DataAccepted>, ErrorBody> {
+    let mut body = api.bodies.receive(body, BODY_BYTES_MAX).await?;
+    let checked = block_in_place(|| match body.json()? {
+        DataToCheck { kind, csv: Some(data), xml: None } => Ok(check_data(data.as_slice(), kind)?),
+        DataToCheck { kind, csv: None, xml: Some(xml) } => Ok(check_data_inside(&to_utf8(xml.as_slice())?, kind)?),
+        _ => Err(ErrorBody::with_detail(Code::Malformed, "a document needs exactly one of `csv` and `xml`")),
+    })?;
+    Ok(Json(DataAccepted { warnings: Warning::of_data(&checked, now()) }))
 }
 
 /// Verifies the signatures of a document against the trusted CAs and their CRLs.
@@ -281,25 +328,28 @@ struct Diagnostics {
 
 /// Reports the status with details for support staff.
 #[utoipa::path(get, path = "/v1/diagnostics", responses((status = 200, description = "The details.", body = Diagnostics)))]
-async fn diagnostics(State(api): State<Arc<Api>>) -> Json<Diagnostics> {
+async fn diagnostics(State(api): State<Arc<Api>>, limit: Limit) -> Result<Json<Diagnostics>, ErrorBody> {
+    if limit.is_some() {
+        return Err(ErrorBody::with_detail(Code::HolderRefused, "the diagnostics concern every holder"));
+    }
     let (agent, config) = (&api.agent, &api.agent.config);
-    Json(Diagnostics {
+    Ok(Json(Diagnostics {
         status: agent.status().await,
         system: std::env::consts::OS,
         facility: config.facility.clone(),
         coordinators: config.coordinators.urls.clone(),
-        applications: config.applications.clone(),
+        applications: config.applications.iter().map(|application| application.name().clone()).collect(),
         folders: config.folders.len(),
         signed_today: agent.stores.results.signed_today(now()).len(),
         not_signed_today: agent.refusals.today(now()).len(),
         unconfirmed_logouts: agent.stores.closings.count(),
-    })
+    }))
 }
 
 /// The operations of the OpenAPI description.
 #[derive(utoipa::OpenApi)]
 #[openapi(
-    paths(sign, sign_batch, log_in, session, log_out, verify_document, status, diagnostics),
+    paths(sign, sign_batch, check_document, log_in, session, log_out, verify_document, status, diagnostics),
     components(schemas(ErrorBody))
 )]
 pub(crate) struct Operations;

@@ -155,7 +155,7 @@ mod tests {
     use warifu_protocol::DocumentKind;
 
     use super::*;
-    use crate::shared::messages::SessionRequest;
+    use crate::shared::messages::NewSession;
 
     fn received(text: impl Into<Vec<u8>>) -> Received {
         Received { bytes: text.into(), permit: None }
@@ -190,7 +190,7 @@ mod tests {
     fn hours_are_a_whole_number_in_any_notation() {
         let rows = [("10", Some(10)), ("10.0", Some(10)), ("1e30", Some(u64::MAX)), ("0.5", None), ("-1", None)];
         for (text, hours) in rows {
-            let request = received(format!(r#"{{"holder":"dr-1","hours":{text}}}"#)).json::<SessionRequest>();
+            let request = received(format!(r#"{{"holder":"dr-1","hours":{text}}}"#)).json::<NewSession>();
             assert_eq!(request.ok().map(|request| request.hours), hours.map(Some), "{text}");
         }
     }

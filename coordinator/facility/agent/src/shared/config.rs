@@ -1,5 +1,6 @@
 //! The agent's configuration.
 
+mod adapter;
 mod card_agent;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -12,6 +13,7 @@ use warifu_api::Proxy;
 use warifu_client::files;
 use warifu_protocol::{CredentialId, DocumentKind, Name};
 
+pub use self::adapter::AdapterConfig;
 pub use self::card_agent::{AnyAgentConfig, CardAgentConfig, GatewayEntry, PortalConfig};
 use self::card_agent::{cards_default, settle_cards};
 use crate::shared::error::AgentError;
@@ -36,7 +38,7 @@ pub struct AgentConfig {
     pub roster: Option<PathBuf>,
     /// Applications that may call the agent. Each gets a token in `tokens` under the state directory.
     #[serde(default)]
-    pub applications: Vec<Name>,
+    pub applications: Vec<ApplicationEntry>,
     /// Origins of web pages that may also call the agent, such as `https://ehr.example.jp`.
     #[serde(default)]
     pub origins: Vec<String>,
@@ -74,6 +76,31 @@ pub struct AgentConfig {
     pub refuse_mismatch: bool,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub trust: Option<TrustConfig>,
+    /// With this section, the agent also answers the national adapter's calls.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub adapter: Option<AdapterConfig>,
+    /// The directory of a sandbox, whose files switch errors on.
+    #[serde(skip)]
+    pub error_switches: Option<PathBuf>,
+}
+
+/// An application that may call the agent.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+#[serde(untagged, deny_unknown_fields, expecting = "an application is a name, or a table with `name` and `holder`")]
+pub enum ApplicationEntry {
+    ForEveryHolder(Name),
+    ForOneHolder { name: Name, holder: Name },
+}
+
+impl ApplicationEntry {
+    pub(crate) const fn name(&self) -> &Name {
+        let (Self::ForEveryHolder(name) | Self::ForOneHolder { name, .. }) = self;
+        name
+    }
+
+    pub(crate) const fn only_holder(&self) -> Option<&Name> {
+        if let Self::ForOneHolder { holder, .. } = self { Some(holder) } else { None }
+    }
 }
 
 /// The CAs whose prescriptions are dispensed, besides those that the cluster pins.
@@ -217,6 +244,7 @@ impl AgentConfig {
             *path = directory.join(&path);
         }
         self.trust.iter_mut().for_each(|trust| trust.resolve_paths(directory));
+        self.adapter.iter_mut().for_each(|adapter| adapter.directory = directory.to_owned());
         if let Some(registrar) = &mut self.registrar {
             registrar.ca = directory.join(&registrar.ca);
         }
@@ -244,10 +272,16 @@ impl AgentConfig {
             let problem = format!("lists the holder {twin}, whose name differs from another only by trailing dots");
             return Err(inconsistent(problem));
         }
-        if let Some(folder) =
-            self.folders.iter().find(|folder| !names.contains(&folder.holder) && !self.admits_by_card(&folder.holder))
+        let of_adapter = self.adapter.iter().flat_map(|adapter| adapter.holders.values());
+        let mut named = (self.folders.iter().map(|folder| ("a folder", &folder.holder)))
+            .chain(self.applications.iter().filter_map(|one| Some(("an application", one.only_holder()?))))
+            .chain(of_adapter.map(|holder| ("a `secondarycert-id`", holder)));
+        if let Some((what, holder)) = named.find(|(_, holder)| !names.contains(holder) && !self.admits_by_card(holder))
         {
-            return Err(inconsistent(format!("has a folder for {}, who is not listed in `holders`", folder.holder)));
+            return Err(inconsistent(format!("has {what} for {holder}, who is not listed in `holders`")));
+        }
+        if self.adapter.as_ref().is_some_and(|adapter| adapter.holders.is_empty()) {
+            return Err(AgentError::Missing { what: "holder in [adapter]" });
         }
         self.check_folders()?;
         let with_pin = self.holders.iter().find(|holder| holder.trial_pin_file.is_some() && !holder.card.exists());
@@ -500,6 +534,11 @@ card = "mnc"
             (format!("{GOOD}[[holders]]{}{own}\n{folder}", twice.replace("dr-1", "dr-2")), "for both dr-1 and dr-2"),
             (format!("allowed_holders = []{GOOD}"), "only narrows `holders_by_card`"),
             (format!("holders_by_card = true\nallowed_holders = [\"dr-3\"]{GOOD}{folder}"), "dr-2, who is not listed"),
+            (format!("applications = [{{ name = 'room', holder = 'dr-2' }}]{GOOD}"), "an application for dr-2"),
+            (format!("applications = [{{ name = 'room', holders = 'dr-1' }}]{GOOD}"), "with `name` and `holder`"),
+            (format!("{GOOD}[adapter]\nholders = {{ main = 'dr-2' }}"), "`secondarycert-id` for dr-2"),
+            (format!("{GOOD}[adapter]\nholders = {{}}"), "no holder in [adapter]"),
+            (format!("error_switches = '.'{GOOD}"), "unknown field"),
             (GOOD.replace("facility", "facilty"), "facilty"),
             (GOOD.replace("\"agent\"", "\"C:\\temp\""), "line 2 has a path with single backslashes"),
         ];

@@ -60,8 +60,9 @@ fn describe(url: &str, at_gateway: bool) -> Value {
         for (status, meaning) in ERRORS.iter().filter(|(status, _)| own.contains(status) || common.contains(status)) {
             operation["responses"][status.to_string()] = json!({ "description": meaning, "content": error });
         }
-        // A logout has no body that the version header could change.
-        let version = (operation["operationId"] != "log_out").then_some(&version);
+        // A logout has no body that the version header could change, and 0.5.0 has no check.
+        let version =
+            ["log_out", "check_document"].iter().all(|id| operation["operationId"] != *id).then_some(&version);
         let own = operation["parameters"].as_array().into_iter().flatten();
         operation["parameters"] = own.chain(version).chain(at_gateway.then_some(&facility)).cloned().collect();
     }
@@ -88,7 +89,7 @@ fn refine(schemas: &mut Value) {
     schemas["DocumentId"]["description"] = json!("Your identifier for a document. It appears in logs.");
     // A number of any size is accepted, and then shortened.
     for field in ["hours", "wait_seconds"] {
-        if let Some(number) = schemas["SessionRequest"]["properties"][field].as_object_mut() {
+        if let Some(number) = schemas["NewSession"]["properties"][field].as_object_mut() {
             number.remove("format");
         }
     }
@@ -105,6 +106,12 @@ fn refine(schemas: &mut Value) {
     let csv = BASE64.encode(sample::prescription_data());
     document["examples"] = json!([{ "holder": "dr-1", "id": "visit-0001-1", "csv": csv }]);
     schemas["SigningOutcome"] = outcome(&schemas["SignedResponse"], &schemas["ErrorBody"]);
+    // Without this, generated clients in Go and Java refuse a response to which a later release has added a field.
+    for schema in schemas.as_object_mut().into_iter().flat_map(|all| all.values_mut()) {
+        if schema.get("properties").is_some() && schema.get("additionalProperties").is_none() {
+            schema["additionalProperties"] = true.into();
+        }
+    }
 }
 
 /// Describes an outcome as one object. It has no field for a discriminator, and under `oneOf` a client that ignores
@@ -126,6 +133,7 @@ fn own_errors(operation: &str) -> &'static [u16] {
     match operation {
         "sign" | "log_in" => &[400, 404, 409, 413, 422, 500, 503],
         "sign_batch" => &[400, 413, 500],
+        "check_document" => &[400, 413, 422],
         "verify_document" => &[400, 413],
         "session" => &[404],
         "log_out" => &[404, 500],
@@ -177,7 +185,7 @@ mod tests {
             for name in text.split("#/components/schemas/").skip(1).filter_map(|rest| rest.split('"').next()) {
                 assert!(schemas[name].is_object(), "{name}");
             }
-            assert_eq!(text.matches(FACILITY_HEADER).count(), if at_gateway { 8 } else { 0 });
+            assert_eq!(text.matches(FACILITY_HEADER).count(), if at_gateway { 9 } else { 0 });
             assert_eq!(schemas["BatchRequest"]["properties"]["documents"]["maxItems"], SIGN_BATCH_MAX);
             assert_eq!(schemas["DocumentRequest"]["required"], json!(["holder"]));
         }

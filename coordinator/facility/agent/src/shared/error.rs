@@ -38,6 +38,10 @@ pub enum AgentError {
     #[cfg(feature = "gateway")]
     #[error(transparent)]
     Tls(#[from] warifu_https::TlsError),
+    #[error(
+        "cannot listen on {address} for [adapter]; stop the national adapter, or any other program that has this port"
+    )]
+    AdapterPort { address: SocketAddr, source: io::Error },
     /// The port is taken, or the system refuses it.
     #[error("cannot listen on {address}; if the port is in use, set `listen` to another port")]
     Listen {

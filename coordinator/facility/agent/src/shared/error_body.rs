@@ -15,7 +15,7 @@ use warifu_client::error::chain;
 use warifu_client::files::FileError;
 use warifu_client::terminal::TerminalError;
 use warifu_client::verify::{Verdict, Waiver, Waivers};
-use warifu_document::{DataError, DocumentError};
+use warifu_document::{DocumentError, Finding};
 use warifu_pages::{Explain as _, Text, text};
 use warifu_protocol::Fault;
 use warifu_protocol::limits::SIGN_BATCH_MAX;
@@ -208,21 +208,31 @@ fn pin_advice(error: &CardError) -> Option<Text> {
     })
 }
 
+impl From<Finding> for ErrorBody {
+    fn from(finding: Finding) -> Self {
+        use warifu_document::Cause::*;
+        let code = match finding.cause {
+            Empty => Code::CsvEmpty,
+            TooLarge => Code::CsvTooLarge,
+            Xml => Code::CsvIsXml,
+            NotBase64 | EncodedTwice => Code::CsvNotBase64,
+            Encoding => Code::CsvNotUtf8,
+            LineEnd => Code::CsvNotLf,
+            FirstRecord { .. } => Code::CsvWrongRecord,
+            _ => Code::CsvBadLine,
+        };
+        let error = Self::new(code);
+        // The other codes' own messages say all that is known.
+        if finding.has_place() || code == Code::CsvNotBase64 { error.followed_by(finding.text()) } else { error }
+    }
+}
+
 impl From<DocumentError> for ErrorBody {
     fn from(error: DocumentError) -> Self {
-        let code = match &error {
-            DocumentError::Data(data) => match data {
-                DataError::Empty => Code::CsvEmpty,
-                DataError::TooLarge => Code::CsvTooLarge,
-                DataError::Xml => Code::CsvIsXml,
-                DataError::Encoding => Code::CsvNotUtf8,
-                DataError::LineEnd { .. } => Code::CsvNotLf,
-                DataError::FirstRecord { .. } => Code::CsvWrongRecord,
-                DataError::Record { .. } | DataError::CutOff { .. } => Code::CsvBadLine,
-            },
-            _ => Code::DocumentRefused,
-        };
-        Self::with_detail(code, chain(&error))
+        match error {
+            DocumentError::Data(finding) => finding.into(),
+            error => Self::with_detail(Code::DocumentRefused, chain(&error)),
+        }
     }
 }
 

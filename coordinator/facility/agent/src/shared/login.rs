@@ -338,6 +338,7 @@ impl Agent {
         renew: bool,
     ) -> Result<SessionResponse, ErrorBody> {
         let state = self.holder(holder)?;
+        self.check_error_switch(holder)?;
         let mut login = state.logins.subscribe();
         self.check_holder_status(&state).await?;
         let before = state.session(|session| session.id);

@@ -49,6 +49,37 @@ pub struct DocumentRequest {
     pub waive: Waivers,
 }
 
+impl DocumentRequest {
+    /// Returns a request without content, id or waivers.
+    pub(crate) fn new(holder: Name, kind: DocumentKind) -> Self {
+        let (csv, xml, prescription, waive) = Default::default();
+        Self { holder, kind, id: None, csv, xml, prescription, accept_unverified_prescription: false, waive }
+    }
+}
+
+/// A document whose data is to be checked. It needs exactly one of `csv` and `xml`.
+#[derive(Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct DataToCheck {
+    /// The default is `prescription`.
+    #[serde(default = "prescription", deserialize_with = "kind")]
+    #[schema(value_type = Option<DocumentKind>)]
+    pub(crate) kind: DocumentKind,
+    /// The document's data, in base64.
+    #[serde(default, deserialize_with = "optional_base64")]
+    pub(crate) csv: Option<Blob>,
+    /// A complete XML document instead of `csv`, in base64.
+    #[serde(default, deserialize_with = "optional_base64")]
+    pub(crate) xml: Option<Blob>,
+}
+
+/// Data that the check does not refuse.
+#[derive(Serialize, ToSchema)]
+pub(crate) struct DataAccepted {
+    /// What the user should know about the data.
+    pub(crate) warnings: Vec<Warning>,
+}
+
 /// A signed document.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, ToSchema)]
 pub struct SignedResponse {
@@ -114,7 +145,7 @@ pub(crate) struct BatchResponse {
 /// A login request.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
-pub(crate) struct SessionRequest {
+pub(crate) struct NewSession {
     pub(crate) holder: Name,
     /// The session's length, 10 by default. The policy may shorten it.
     #[serde(default, deserialize_with = "whole_number")]
@@ -249,15 +280,15 @@ fn whole_number<'de, D: Deserializer<'de>>(from: D) -> Result<Option<u64>, D::Er
 }
 
 fn optional_base64<'de, D: Deserializer<'de>>(from: D) -> Result<Option<Blob>, D::Error> {
-    Option::<String>::deserialize(from)?.map(|text| decode(&text).map_err(D::Error::custom)).transpose()
+    Option::<String>::deserialize(from)?.map(|text| decode_base64(&text).map_err(D::Error::custom)).transpose()
 }
 
 fn base64<'de, D: Deserializer<'de>>(from: D) -> Result<Blob, D::Error> {
-    decode(&String::deserialize(from)?).map_err(D::Error::custom)
+    decode_base64(&String::deserialize(from)?).map_err(D::Error::custom)
 }
 
 /// Base64 may come in lines, as MIME encoders write it.
-fn decode(text: &str) -> Result<Blob, String> {
+pub(crate) fn decode_base64(text: &str) -> Result<Blob, String> {
     let digits: String = text.split(['\r', '\n']).map(str::trim_ascii).collect();
     let refused = |error| format!("`csv`, `xml` and `prescription` must be standard base64 with padding ({error})");
     BASE64.decode(digits).map(Blob).map_err(refused)

@@ -22,6 +22,7 @@ pub(crate) mod disk;
 pub(crate) mod driver;
 pub(crate) mod error;
 pub(crate) mod error_body;
+mod error_switch;
 pub(crate) mod error_texts;
 pub(crate) mod handover_steps;
 pub(crate) mod holder_state;

@@ -14,8 +14,10 @@ use crate::shared::sessions::Agent;
 /// A document as its request has it.
 pub(crate) struct Submitted {
     pub(crate) draft: Draft,
-    /// Present for a prescription that the agent has wrapped itself, whose XML can raise no concern.
+    /// Present for a prescription.
     pub(crate) prescriber: Option<Prescriber>,
+    /// False if the agent has wrapped the data itself, so that the XML can raise no concern.
+    pub(crate) came_as_xml: bool,
     pub(crate) waive: Waivers,
 }
 
@@ -42,13 +44,12 @@ impl Agent {
         }
         let mut dispensings = reports.iter().zip(concerns);
         let decide = |document: &&Submitted| {
-            let Submitted { draft, prescriber, waive } = document;
-            let (report, concerns) = match (draft.kind, prescriber) {
-                (DocumentKind::Dispensing, _) => {
+            let Submitted { draft, prescriber, came_as_xml, waive } = document;
+            let (report, concerns) = match prescriber {
+                Some(named) => (None, signatory.concerns_of_prescription(named, came_as_xml.then_some(&draft.xml))),
+                None => {
                     dispensings.next().map(|(report, concerns)| (Some(report), concerns)).expect("a report for each")
                 }
-                (_, Some(prescriber)) => (None, signatory.concerns_of_data(prescriber)),
-                (_, None) => (None, signatory.concerns_of_prescription(&draft.xml)),
             };
             let named = waive.accepting_unverified(draft.accept_unverified_prescription);
             Decision::of(concerns, report, Overrides { named, allow_mismatch: !self.config.refuse_mismatch })

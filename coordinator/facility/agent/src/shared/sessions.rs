@@ -141,7 +141,7 @@ impl Agent {
     }
 
     /// Returns the URL of the holder's PIN page.
-    pub(crate) fn login_url(&self, holder: &Name) -> String {
+    pub(crate) fn login_url(&self, holder: impl std::fmt::Display) -> String {
         format!("http://{}/login?holder={holder}", self.config.listen)
     }
 

@@ -13,9 +13,7 @@ use warifu_client::clock::now;
 use warifu_client::error::chain;
 use warifu_client::terminal::{Draft, TerminalError};
 use warifu_client::verify::{Decision, Warning};
-use warifu_document::{
-    DocumentError, Prescriber, check_not_cut_off, dispensing_of_data, prescription_of_data, to_utf8,
-};
+use warifu_document::{check_data, check_data_inside, dispensing_of_data, prescription_of_data, to_utf8};
 use warifu_protocol::canonical::sha256;
 use warifu_protocol::{Blob, DocumentKind, UnixMillis};
 
@@ -31,6 +29,8 @@ struct Job {
     position: usize,
     document: Document<ErrorBody>,
     submitted: Submitted,
+    /// The warnings about its data.
+    warnings: Vec<Warning>,
 }
 
 impl Agent {
@@ -44,7 +44,12 @@ impl Agent {
         for (position, request) in documents.into_iter().enumerate() {
             let (holder, mut id) =
                 request.as_ref().map(|one| (Some(one.holder.clone()), one.id.clone())).unwrap_or_default();
-            match request.and_then(|request| Ok((self.holder(&request.holder)?, Job::read(position, request)?))) {
+            let read = |request: DocumentRequest| {
+                let state = self.holder(&request.holder)?;
+                self.check_error_switch(&request.holder)?;
+                Ok((state, Job::read(position, request)?))
+            };
+            match request.and_then(read) {
                 Ok((state, job)) => {
                     id = Some(job.document.reference.id.clone());
                     by_holder.entry(holder.clone()).or_insert_with(|| (state, Vec::new())).1.push(job);
@@ -89,13 +94,13 @@ impl Agent {
         let is_new = jobs.iter().any(|job| self.stores.results.find(&job.document.reference).is_none());
         let obstacle = if is_new { self.check_before_signing(&state).await.err() } else { None };
         let (mut documents, mut drafts, mut reviewed) = (Vec::new(), Vec::new(), Vec::new());
-        for (Job { position, document, submitted }, mut decision) in jobs.into_iter().zip(decisions) {
+        for (Job { position, document, submitted, warnings }, mut decision) in jobs.into_iter().zip(decisions) {
             drafts.push(Some(Draft {
                 accept_unverified_prescription: decision.waives_prescription(),
                 ..submitted.draft
             }));
             let objection = decision.objection.take().map(ErrorBody::from).or_else(|| obstacle.clone());
-            reviewed.push((position, document.reference.clone(), decision));
+            reviewed.push((position, document.reference.clone(), decision, warnings));
             documents.push(Document { objection, ..document });
         }
         let mut work = Work::new(&state, if self.at_gateway { Purpose::SignInTurn } else { Purpose::Sign }, documents);
@@ -122,7 +127,7 @@ impl Agent {
             }
         }
         let (session, mut results) = (state.report(), Vec::new());
-        for ((position, Reference { holder, id, .. }, decision), (outcome, request_id)) in
+        for ((position, Reference { holder, id, .. }, decision, of_data), (outcome, request_id)) in
             reviewed.into_iter().zip(outcomes)
         {
             let Decision { concerns, waived, .. } = decision;
@@ -131,7 +136,7 @@ impl Agent {
                 if !waived.is_empty() {
                     tracing::warn!(%holder, %id, %waived, "a document was signed with a waiver");
                 }
-                let warnings = Vec::from_iter(concerns.into_iter().map(Warning::from));
+                let warnings = Vec::from_iter(concerns.into_iter().map(Warning::from).chain(of_data));
                 for Warning { code, .. } in &warnings {
                     tracing::warn!(%holder, %id, code, "a document was signed with a warning");
                 }
@@ -214,20 +219,17 @@ impl Job {
         let DocumentRequest { holder, kind, id, csv, xml, prescription, accept_unverified_prescription, waive } =
             request;
         let text = |xml: &Blob| to_utf8(xml.as_slice()).map(std::borrow::Cow::into_owned);
-        let mut prescriber = None;
-        let xml = match (kind, csv, xml, prescription) {
+        let came_as_xml = xml.is_some();
+        let (checked, xml) = match (kind, csv, xml, prescription) {
             (_, None, Some(xml), None) => {
                 let xml = text(&xml)?;
-                check_not_cut_off(&xml, kind)?;
-                xml
+                (check_data_inside(&xml, kind)?, xml)
             }
             (DocumentKind::Prescription, Some(data), None, None) => {
-                let xml = prescription_of_data(data.as_slice()).map_err(DocumentError::from)?;
-                prescriber = Some(Prescriber::of_data(data.as_slice()));
-                xml
+                (check_data(data.as_slice(), kind)?, prescription_of_data(data.as_slice()))
             }
             (DocumentKind::Dispensing, Some(data), None, Some(signed)) => {
-                dispensing_of_data(data.as_slice(), &text(&signed)?)?
+                (check_data(data.as_slice(), kind)?, dispensing_of_data(data.as_slice(), &text(&signed)?)?)
             }
             (DocumentKind::Dispensing, Some(_), None, None) => {
                 return Err(ErrorBody::with_detail(
@@ -249,7 +251,8 @@ impl Job {
         let reference = Reference { holder, kind, id: id.clone() };
         let document = Document { reference, content, bytes: xml.len(), objection: None };
         let draft = Draft { xml, kind, reference: Some(id), accept_unverified_prescription };
-        Ok(Self { position, document, submitted: Submitted { draft, prescriber, waive } })
+        let (warnings, prescriber) = (Warning::of_data(&checked, now()), checked.prescriber);
+        Ok(Self { position, document, submitted: Submitted { draft, prescriber, came_as_xml, waive }, warnings })
     }
 }
 

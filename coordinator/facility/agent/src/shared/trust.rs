@@ -19,7 +19,7 @@ use warifu_client::trust::{
     FetchedCrl, LoadError, Loaded, describe, load_anchors, load_crls, load_timestamp_anchors, parse_policy, store_crls,
 };
 use warifu_client::verify::{CrlRefused, Report, Verifier, VerifyOptions};
-use warifu_pki::{Crl, Profile, TrustAnchor};
+use warifu_pki::{Certificate, Crl, Profile, TrustAnchor};
 use warifu_protocol::{AnchorKind, RosterChain, Sha256, UnixMillis};
 
 use self::addresses::Addresses;
@@ -94,7 +94,8 @@ impl Trust {
         state: &Path,
         earlier: Option<&Self>,
     ) -> Result<Self, AgentError> {
-        let (options, remarks) = read_options(config)?;
+        let (options, mut remarks) = read_options(config)?;
+        remarks.extend(cas_of_cards_among_stampers(&options, &roster.chain()));
         let TrustConfig { crls, proxy, .. } = config.cloned().unwrap_or_default();
         let authorities = Authorities::new(&roster.chain(), &options, earlier.map(Self::authorities).as_deref());
         let directory = state.join("crls");
@@ -288,8 +289,26 @@ fn read_local(source: &str) -> Fetched {
 }
 
 /// Returns the CAs and policies of the setting, and the remarks on them.
+/// Names each timestamp CA that the cluster pins for cards, since such a CA certifies no timestamp authority.
+fn cas_of_cards_among_stampers(options: &VerifyOptions, chain: &RosterChain) -> Vec<String> {
+    let of_cards =
+        TrustAnchor::usable(chain.cluster().anchors.iter().filter(|one| one.kind != AnchorKind::HpkiSigning));
+    let is_of_cards = |ca: &&Certificate| of_cards.iter().any(|pin| pin.certificate.spki_hash() == ca.spki_hash());
+    let remark = |ca: &Certificate| {
+        format!(
+            "`timestamp_anchors` has `{}`, which is a CA of cards; list the CA of the service's timestamps",
+            ca.subject()
+        )
+    };
+    options.timestamp_anchors.iter().filter(is_of_cards).map(remark).collect()
+}
+
 fn read_options(section: Option<&TrustConfig>) -> Result<(VerifyOptions, Vec<String>), AgentError> {
     let config = section.cloned().unwrap_or_default();
+    let is_http = |url: &str| ["http://", "https://"].iter().any(|scheme| url.to_ascii_lowercase().starts_with(scheme));
+    if let Some(url) = config.crls.iter().find(|source| is_url(source) && !is_http(source)) {
+        return Err(inconsistent(format!("has {url} under `crls` in [trust]; give an HTTP address or a file instead")));
+    }
     let invalid = |key: &'static str| {
         move |error: LoadError| inconsistent(format!("has invalid `{key}` in [trust]: {}", chain(&error)))
     };

@@ -16,6 +16,7 @@ use zeroize::{Zeroize as _, Zeroizing};
 pub mod ber;
 pub(crate) mod bundle;
 mod certificates;
+mod held;
 mod journal;
 pub mod owner_only;
 
@@ -24,6 +25,7 @@ pub use certificates::{
     CERTIFICATES_BYTES_MAX, parse_certificates, parse_certificates_der, read_as_pem, read_authority, read_certificates,
     read_certificates_der, read_holders_certificate,
 };
+pub use held::{persist, retry_while_held};
 pub use journal::Journal;
 
 /// Mode of files that hold a secret.
@@ -90,9 +92,11 @@ impl warifu_pages::Explain for FileError {
 /// # Errors
 /// [`FileError::System`] or [`FileError::TooLarge`].
 pub fn read(path: &Path, what: &'static str, limit: usize) -> Result<Vec<u8>, FileError> {
-    let file = File::open(path).map_err(|source| system("read", path, source))?;
-    let mut bytes = Vec::new();
-    file.take(limit as u64 + 1).read_to_end(&mut bytes).map_err(|source| system("read", path, source))?;
+    let read = || {
+        let mut bytes = Vec::new();
+        File::open(path)?.take(limit as u64 + 1).read_to_end(&mut bytes).map(|_| bytes)
+    };
+    let bytes = retry_while_held(read).map_err(|source| system("read", path, source))?;
     if bytes.len() > limit {
         return Err(FileError::TooLarge { path: path.to_owned(), what, limit });
     }
@@ -113,7 +117,7 @@ pub fn read_text(path: &Path, what: &'static str, limit: usize) -> Result<String
 /// # Errors
 /// As [`read`], and [`FileError::Exposed`].
 pub fn read_secret(path: &Path, what: &'static str, limit: usize) -> Result<Zeroizing<Vec<u8>>, FileError> {
-    let file = File::open(path).map_err(|source| system("read", path, source))?;
+    let file = retry_while_held(|| File::open(path)).map_err(|source| system("read", path, source))?;
     if let Some(mode) = owner_only::exposed(&file).map_err(|source| system("read", path, source))? {
         return Err(FileError::Exposed { path: path.to_owned(), what, mode });
     }
@@ -129,7 +133,7 @@ pub fn read_with_mode(
     what: &'static str,
     limit: usize,
 ) -> Result<(Zeroizing<Vec<u8>>, Option<u32>), FileError> {
-    let file = File::open(path).map_err(|source| system("read", path, source))?;
+    let file = retry_while_held(|| File::open(path)).map_err(|source| system("read", path, source))?;
     let mode = owner_only::exposed(&file).map_err(|source| system("read", path, source))?;
     Ok((read_zeroized(file, path, what, limit)?, mode))
 }
@@ -227,6 +231,14 @@ pub fn update(path: &Path, content: &[u8], mode: u32) -> Result<(), FileError> {
     })
 }
 
+/// As [`replace`], for an administrator who writes a file for the user who owns `model`. On Windows it is her own.
+pub fn replace_for_owner_of(path: &Path, content: &[u8], mode: u32, model: &Path) -> Result<(), FileError> {
+    replace_with(path, content, &|file| {
+        owner_only::set_mode(file.as_file(), file.path(), mode)?;
+        owner_only::give_to_owner_of(file.as_file(), model)
+    })
+}
+
 fn replace_with(
     path: &Path,
     content: &[u8],
@@ -317,12 +329,12 @@ pub fn exists(path: &Path) -> FileError {
 
 /// Removes a file.
 pub fn remove(path: &Path) -> Result<(), FileError> {
-    fs::remove_file(path).map_err(|source| system("remove", path, source))
+    retry_while_held(|| fs::remove_file(path)).map_err(|source| system("remove", path, source))
 }
 
 /// Moves a file to another place of the same volume; a file that is there is replaced.
 pub fn move_to(path: &Path, to: &Path) -> Result<(), FileError> {
-    fs::rename(path, to).map_err(|source| system("move", path, source))
+    retry_while_held(|| fs::rename(path, to)).map_err(|source| system("move", path, source))
 }
 
 /// Lists, sorted, the files of a directory that have one of these extensions, in any case. Hidden files are skipped:
@@ -389,26 +401,7 @@ fn sync_directory(path: &Path) -> io::Result<()> {
     owner_only::sync_directory(directory(path))
 }
 
-/// Renames a temporary file into place. Windows refuses while another process has the old file open, so this retries.
-fn persist(mut file: NamedTempFile, path: &Path) -> io::Result<()> {
-    let end = Instant::now() + REPLACE_WAIT;
-    loop {
-        match file.persist(path) {
-            Err(error)
-                if cfg!(windows) && error.error.kind() == io::ErrorKind::PermissionDenied && Instant::now() < end =>
-            {
-                file = error.file;
-                thread::sleep(REPLACE_POLL);
-            }
-            outcome => return outcome.map(drop).map_err(|error| error.error),
-        }
-    }
-}
-
-/// Longer than a reader keeps the file open.
-const REPLACE_WAIT: Duration = Duration::from_secs(2);
 const LOCK_POLL: Duration = Duration::from_millis(10);
-const REPLACE_POLL: Duration = Duration::from_millis(20);
 
 /// The DOS end-of-file character, which medical billing software still writes.
 pub const END_OF_FILE: char = '\u{1a}';

@@ -56,6 +56,19 @@ pub(super) fn inherit(file: &File, replaced: &Path) -> Option<u32> {
     }
 }
 
+pub(super) fn give_to_owner_of(file: &File, model: &Path) -> io::Result<()> {
+    let about = fs::metadata(model)?;
+    #[cfg(unix)]
+    {
+        std::os::unix::fs::fchown(file, Some(std::os::unix::fs::MetadataExt::uid(&about)), None)
+    }
+    #[cfg(windows)]
+    {
+        let _ = (file, about);
+        Ok(())
+    }
+}
+
 /// Returns the file's mode if other users can access it. Windows is not checked; the secret files that this crate
 /// creates there are owner-only.
 pub fn exposed(file: &File) -> io::Result<Option<u32>> {

@@ -4,7 +4,11 @@ use std::fmt;
 
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
+use warifu_document::{CheckedData, Finding, Prescriber};
+use warifu_protocol::UnixMillis;
+use warifu_protocol::language::Text;
 
+use super::times::fits_day_of_issue;
 use super::waivers::Waiver;
 
 /// The result of one check.
@@ -78,6 +82,8 @@ pub enum Concern {
     RevokedUnproven,
     SigningTimeAhead,
     IssueDateDiffers,
+    NotIssuedNow,
+    PeriodEnded,
     TimestampUnverified,
 }
 
@@ -123,6 +129,16 @@ impl Concern {
                 "issue-date-differs",
                 "署名日時が、処方箋の交付年月日（レコード51）と合いません。",
                 "The claimed signing time does not fit the prescription's date of issue (record 51).",
+            ],
+            Self::NotIssuedNow => [
+                "issue-date-differs",
+                "交付年月日（レコード51）が、本日でも、その前の3日間でもありません。薬局で警告されるため、日付を確認してください。",
+                "The day of issue (record 51) is neither today nor one of the three days before. Check it, because the pharmacy will be warned.",
+            ],
+            Self::PeriodEnded => [
+                "period-ended",
+                "処方箋の使用期間（レコード52の日まで。なければ交付の日を含めて4日間）が過ぎています。リフィルや分割調剤の2回目以降でなければ、処方医の確認が必要です。",
+                "The prescription's period has ended: with the day in record 52, or else with its fourth day. Unless this is a refill or a later part of it, the doctor must be asked.",
             ],
             Self::TimestampUnverified => [
                 "timestamp-unverified",
@@ -198,6 +214,21 @@ impl From<Concern> for Warning {
     fn from(concern: Concern) -> Self {
         let [code, ja, en] = concern.texts().map(str::to_owned);
         Self { code, ja, en }
+    }
+}
+
+impl Warning {
+    /// Returns the warnings of the check of a document's data, for whoever is about to sign it.
+    #[must_use]
+    pub fn of_data(CheckedData { doubts, prescriber }: &CheckedData, now: UnixMillis) -> Vec<Self> {
+        let dates = prescriber.as_ref().and_then(|Prescriber { issued, end, .. }| {
+            if issued.is_some_and(|day| !fits_day_of_issue(now, day)) {
+                return Some(Concern::NotIssuedNow);
+            }
+            end.is_some_and(|end| end <= now).then_some(Concern::PeriodEnded)
+        });
+        let of_doubt = |Text { ja, en }| Self { code: "data-unusual".to_owned(), ja, en };
+        dates.map(Self::from).into_iter().chain(doubts.iter().map(Finding::text).map(of_doubt)).collect()
     }
 }
 

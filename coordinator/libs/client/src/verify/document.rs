@@ -6,15 +6,15 @@ use uppsala::NodeId;
 use warifu_document::signature::{
     Covered, Findings, SignatureProblem, SigningTime, Unsigned, check_signature, instant,
 };
-use warifu_document::{DocumentError, Prescriber, SignaturePlace, XmlDocument, to_utf8};
+use warifu_document::{DocumentError, Prescriber, SignaturePlace, XmlDocument, day_of_dispensing, to_utf8};
 use warifu_pki::path::{check_end_entity, names_issuer};
-use warifu_pki::{Certificate, KeyUsage, names_and_serial};
+use warifu_pki::{Certificate, KeyUsage};
 use warifu_protocol::{AnchorKind, DocumentKind, UnixMillis};
 
 use super::checks::{Check, Checks, Concern};
 use super::coverage::uncovered;
 use super::hierarchy::{Hierarchy, NoPath, Path};
-use super::report::{Report, SignatureReport, SignerFacts, SignerReport, TrustReport, Verdict};
+use super::report::{Report, SignatureReport, SignerFacts, SignerReport, TrustReport, Verdict, japanese_names};
 use super::signatory::{Signatory, names_another};
 use super::status::{Answers, Enclosed};
 use super::times::Times;
@@ -152,6 +152,10 @@ fn verify_signature(
     let (others, cas) = ([findings.others, unsigned.certificates].concat(), &verifier.signers);
     let paths = (!cas.is_empty()).then(|| paths_of_signer(cas, &certificate, &others));
     let unverified = report.timestamps.problem.as_ref().map(|_| Concern::TimestampUnverified);
+    // An archived dispensing record must not look late only because it is read late.
+    let dispensed = day_of_dispensing(document).unwrap_or_else(|| times.present());
+    let has_ended = prescriber.end.is_some_and(|end| end <= dispensed);
+    let remarks = [has_ended.then_some(Concern::PeriodEnded), unverified];
     report.detail.signer = Some(Arc::new(SignerFacts {
         is_of_unknown_ca: matches!(paths, Some(Err(NoPath::Unknown(_))))
             && !cas.listed().any(|ca| names_issuer(&certificate, ca)),
@@ -164,7 +168,12 @@ fn verify_signature(
         paths: paths.map(|paths| {
             paths.map_err(|error| format!("the signer's certificate does not chain to a trusted CA: {error}"))
         }),
-        concerns: unverified.into_iter().chain(times.concerns()).chain(report.detail.concerns.drain(..)).collect(),
+        concerns: remarks
+            .into_iter()
+            .flatten()
+            .chain(times.concerns())
+            .chain(report.detail.concerns.drain(..))
+            .collect(),
         note: match findings.signing_time {
             Some(SigningTime::WithoutZone(_)) => {
                 Some("SigningTime has no time zone and is read as Japan Standard Time")
@@ -188,8 +197,7 @@ fn paths_of_signer(cas: &Hierarchy, signer: &Certificate, others: &[Certificate]
 }
 
 fn names_another_doctor(prescriber: &Prescriber, signer: &Certificate) -> bool {
-    let mut own = names_and_serial(signer.der()).0;
-    own.retain(|name| !name.is_ascii());
+    let own = japanese_names(signer);
     !own.is_empty() && names_another(&prescriber.party, &own)
 }
 

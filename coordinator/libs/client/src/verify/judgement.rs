@@ -39,15 +39,18 @@ impl<'a> Judgement<'a> {
     }
 
     fn of(path: Vec<Status<'a>>, times: Times) -> Self {
-        let of_certificate = |status: &Status<'a>| {
+        let of_certificate = |(position, status): (usize, &Status<'a>)| {
+            // A trust anchor is a name and a key (RFC 5280, 6.1.1), and its file may have been issued again since.
+            let is_anchor = position > 0 && position + 1 == path.len();
+            let is_early = !is_anchor && times.of_judgement().plus(SKEW_MILLIS) < status.certificate.not_before();
             let found = [
-                validity(status.certificate, times),
+                if is_early { Some(Flaw::NotValid) } else { expiry(status.certificate, times) },
                 status.revocation.map(|effect| revocation(effect, times)),
                 (!status.is_covered).then_some(Flaw::Uncovered),
             ];
             found.map(|flaw| Some((flaw?, status.certificate)))
         };
-        let mut flaws = Vec::from_iter(path.iter().rev().flat_map(of_certificate).flatten());
+        let mut flaws = Vec::from_iter(path.iter().enumerate().rev().flat_map(of_certificate).flatten());
         flaws.sort_by_key(|(flaw, _)| *flaw);
         Self { path, flaws }
     }
@@ -79,10 +82,7 @@ impl<'a> Judgement<'a> {
     }
 }
 
-fn validity(certificate: &Certificate, times: Times) -> Option<Flaw> {
-    if times.of_judgement().plus(SKEW_MILLIS) < certificate.not_before() {
-        return Some(Flaw::NotValid);
-    }
+fn expiry(certificate: &Certificate, times: Times) -> Option<Flaw> {
     // notAfter is the last second of validity.
     let end = certificate.not_after().plus(1000);
     match times.has_reached(end).then(|| times.precede(end))? {

@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 use warifu_document::SignaturePlace;
 use warifu_document::signature::instant;
-use warifu_pki::Certificate;
+use warifu_pki::{Certificate, names_and_serial};
 use warifu_protocol::DocumentKind;
 use warifu_protocol::note::is_hidden;
 
@@ -136,6 +136,8 @@ pub struct TimestampReport {
 pub struct SignerReport {
     /// Subject, RFC 4514.
     pub subject: String,
+    /// The holder's name in Japanese, if the certificate has one.
+    pub name: Option<String>,
     /// Issuer, RFC 4514.
     pub issuer: String,
     /// Serial number, hexadecimal.
@@ -282,6 +284,7 @@ impl SignerReport {
     pub(super) fn of(certificate: &Certificate) -> Self {
         Self {
             subject: certificate.subject().to_string(),
+            name: japanese_names(certificate).into_iter().next(),
             issuer: certificate.issuer().to_string(),
             serial: hex::encode(certificate.serial().as_bytes()),
             roles: certificate.hc_roles().unwrap_or_default(),
@@ -290,6 +293,10 @@ impl SignerReport {
             sha256: certificate.hash().to_string(),
         }
     }
+}
+
+pub(super) fn japanese_names(certificate: &Certificate) -> Vec<String> {
+    names_and_serial(certificate.der()).0.into_iter().filter(|name| !name.is_ascii()).collect()
 }
 
 impl fmt::Display for Report {
@@ -329,6 +336,7 @@ impl fmt::Display for SignatureReport {
         if let Some(signer) = &self.signer {
             let roles = if signer.roles.is_empty() { "no hcRole".to_owned() } else { signer.roles.join(", ") };
             line("  by", &format!("{doubt}{} [{roles}]", signer.subject))?;
+            signer.name.iter().try_for_each(|name| line("  name", &format!("{doubt}{name}")))?;
             line("  certificate", &format!("serial {}, {} to {}", signer.serial, signer.not_before, signer.not_after))?;
             line("  issuer", &signer.issuer)?;
         }

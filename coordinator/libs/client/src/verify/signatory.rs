@@ -1,8 +1,7 @@
 //! The comparison of an unsigned document with the person and the facility that are about to sign it.
 
-use warifu_document::{Mismatch, Party, Prescriber, SignaturePlace, XmlDocument, is_dispensable};
+use warifu_document::{Mismatch, Party, Prescriber, XmlDocument, is_dispensable};
 use warifu_pki::folding::{is_legible, may_be_same_name};
-use warifu_protocol::DocumentKind;
 
 use super::checks::Concern;
 
@@ -16,15 +15,12 @@ pub struct Signatory<'a> {
 }
 
 impl Signatory<'_> {
-    /// Returns the concerns that an unsigned prescription raises. Signing refuses anything else, and names its fault.
+    /// Returns the concerns that an unsigned prescription raises. `own_xml` is absent if Warifu has wrapped the data itself.
     #[must_use]
-    pub fn concerns_of_prescription(self, xml: &str) -> Vec<Concern> {
-        let parsed = XmlDocument::parse(xml.as_bytes()).ok();
-        let Some(document) = parsed.filter(|one| one.expect_kind(DocumentKind::Prescription).is_ok()) else {
-            return Vec::new();
-        };
-        let mut concerns = self.concerns_of_data(&Prescriber::at(&document, SignaturePlace::Prescription));
-        concerns.extend((!is_dispensable(&document)).then_some(Concern::NotDispensable));
+    pub fn concerns_of_prescription(self, prescriber: &Prescriber, own_xml: Option<&str>) -> Vec<Concern> {
+        let mut concerns = self.compare(&prescriber.party, Concern::SignerDiffers, Concern::FacilityDiffers);
+        let document = own_xml.and_then(|xml| XmlDocument::parse(xml.as_bytes()).ok());
+        concerns.extend(document.filter(|one| !is_dispensable(one)).map(|_| Concern::NotDispensable));
         concerns
     }
 
@@ -39,12 +35,6 @@ impl Signatory<'_> {
         concerns.extend(prescription.then_some(Concern::PrescriptionDiffers));
         concerns.extend(patient.then_some(Concern::PatientDiffers));
         concerns
-    }
-
-    /// Returns the concerns of a prescription that Warifu has wrapped in XML itself.
-    #[must_use]
-    pub fn concerns_of_data(self, prescriber: &Prescriber) -> Vec<Concern> {
-        self.compare(&prescriber.party, Concern::SignerDiffers, Concern::FacilityDiffers)
     }
 
     fn compare(self, named: &Party, other_person: Concern, other_facility: Concern) -> Vec<Concern> {

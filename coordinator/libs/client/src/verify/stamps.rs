@@ -71,12 +71,13 @@ impl Verifier {
             .paths(&token.signer, &others)
             .map_err(|error| format!("its certificate does not chain to a trusted timestamp CA: {error}"))?;
         let enclosed = Enclosed::new(others, &unsigned.crls, &self.stampers, &paths);
-        let (known, no_answers, times) = (self.known.lock(), Answers::new(), Times::new(token.time, None));
+        let (known, no_answers) = (self.known.lock(), Answers::new());
+        let times = Times { stamped: Some(token.time), ..Times::new(token.time, None) };
         let sources = known.sources(&self.stampers, &enclosed, &no_answers, times);
-        // The path needs no CRL. Any revocation voids the token, because its authority chooses the time.
+        // The path needs no CRL. A token from before a routine revocation stays valid (RFC 3161, section 4).
         let judgement = Judgement::of_paths(paths.iter().map(|path| sources.of_path(path)), times);
         match judgement.flaws.last() {
-            None | Some((Flaw::Uncovered, _)) => Ok(token),
+            None | Some((Flaw::RevokedLater | Flaw::Uncovered, _)) => Ok(token),
             Some((flaw, certificate)) => Err(flaw.describe(certificate)),
         }
     }

@@ -1,13 +1,17 @@
 //! The times of a signature, and what they prove about a certificate that has ended.
 
+use warifu_document::Prescriber;
 use warifu_protocol::UnixMillis;
 
 use super::checks::{Check, Concern};
 
 /// The clock of a CA, a timestamp authority or a signer may be this far off.
 pub(super) const SKEW_MILLIS: u64 = 5 * 60 * 1000;
-/// A prescription is usually valid for four days, its day of issue included.
-const PRESCRIPTION_MILLIS: u64 = 4 * 24 * 60 * 60 * 1000;
+
+/// Returns true if a prescription whose day of issue starts at `day` may well be signed at `at`.
+pub(super) fn fits_day_of_issue(at: UnixMillis, day: UnixMillis) -> bool {
+    (day.minus(SKEW_MILLIS)..day.plus(Prescriber::USUAL_PERIOD_MILLIS)).contains(&at)
+}
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct Times {
@@ -58,9 +62,7 @@ impl Times {
 
     /// Returns the doubts about SigningTime.
     pub(super) fn concerns(self) -> impl Iterator<Item = Concern> {
-        let fits = |(claimed, day): (UnixMillis, UnixMillis)| {
-            (day.minus(SKEW_MILLIS)..day.plus(PRESCRIPTION_MILLIS)).contains(&claimed)
-        };
+        let fits = |(claimed, day)| fits_day_of_issue(claimed, day);
         let differs = self.has_unreadable_day || !self.claimed.zip(self.issued).is_none_or(fits);
         let is_ahead = self.claimed > Some(self.of_judgement().plus(SKEW_MILLIS));
         [differs.then_some(Concern::IssueDateDiffers), is_ahead.then_some(Concern::SigningTimeAhead)]

@@ -15,7 +15,7 @@ use std::time::{Duration, Instant};
 use parking_lot::Mutex;
 use tokio::task::block_in_place;
 use warifu_client::clock::now;
-use warifu_client::files::{self, FileError};
+use warifu_client::files::{self, FileError, retry_while_held};
 use warifu_client::verify::Waivers;
 use warifu_document::DOCUMENT_FILE_BYTES_MAX;
 use warifu_protocol::{Blob, DocumentId, Sha256};
@@ -143,7 +143,8 @@ impl Watcher<'_> {
             let Some((ListedFile { path, version, .. }, refusal)) = self.refused.remove(position) else { break };
             let refused = self.responses.refused(&path);
             if FileStamp::at(&refused).is_some_and(|stamp| stamp.listed(&path).version == version) && !path.exists() {
-                std::fs::rename(refused, &path).map_err(cannot("move a released file to", &self.directory))?;
+                retry_while_held(|| std::fs::rename(&refused, &path))
+                    .map_err(cannot("move a released file to", &self.directory))?;
                 if let Some(stamp) = FileStamp::at(&path) {
                     self.requests.resubmit(&path, stamp, refusal.waive, Instant::now());
                 }
@@ -176,7 +177,7 @@ impl Watcher<'_> {
             if let Some(wait) = wait_after(&outcome) {
                 return Ok(Stage::Waiting(wait));
             }
-            if let Err(error) = self.remove_request(request, outcome.is_ok()) {
+            if let Err(error) = self.remove_request(request, stamp, outcome.is_ok()) {
                 let folder = self.directory.display();
                 tracing::warn!(%folder, %error, "cannot remove a request file after writing its result");
             }
@@ -191,17 +192,22 @@ impl Watcher<'_> {
     }
 
     /// Removes a completed request. A refused one moves next to its result, so that it can be resubmitted.
-    fn remove_request(&self, request: &Path, is_signed: bool) -> io::Result<()> {
+    fn remove_request(&self, request: &Path, stamp: &FileStamp, is_signed: bool) -> io::Result<()> {
         // The marker goes first. Otherwise it could mark the next file of this name as complete.
         let marker = request.with_extension(self.folder.marker.as_deref().unwrap_or(MARKER));
         if marker.exists() {
-            std::fs::remove_file(marker)?;
+            retry_while_held(|| std::fs::remove_file(&marker))?;
         }
-        if is_signed {
-            std::fs::remove_file(request)
-        } else {
-            std::fs::rename(request, self.responses.refused(request))
-        }
+        retry_while_held(|| {
+            // The software may have put its next file there during the wait.
+            if FileStamp::at(request).as_ref() != Some(stamp) {
+                Ok(())
+            } else if is_signed {
+                std::fs::remove_file(request)
+            } else {
+                std::fs::rename(request, self.responses.refused(request))
+            }
+        })
     }
 }
 
@@ -234,8 +240,7 @@ fn read(
     })?;
     let is_csv = extension(request).as_deref() == Some("csv");
     let (csv, xml) = if is_csv { (Some(Blob(content)), None) } else { (None, Some(Blob(content))) };
-    let (holder, kind) = (folder.holder.clone(), folder.kind);
-    Ok(DocumentRequest { holder, kind, id, csv, xml, prescription: None, accept_unverified_prescription: false, waive })
+    Ok(DocumentRequest { id, csv, xml, waive, ..DocumentRequest::new(folder.holder.clone(), folder.kind) })
 }
 
 /// The extension of the file that marks a request as complete, unless the folder has its own.

@@ -6,7 +6,7 @@ use std::io::{self, Write as _};
 use std::path::{Path, PathBuf};
 
 use tempfile::NamedTempFile;
-use warifu_client::files;
+use warifu_client::files::{self, retry_while_held};
 
 use super::error::{FolderError, cannot};
 use super::requests::extension;
@@ -28,16 +28,18 @@ impl Responses {
     /// Clears the results of earlier requests of this name. Their documents may not have been collected yet, so they
     /// get the suffix `.old`.
     pub(super) fn clear(&self, request: &Path) -> Result<(), FolderError> {
-        let set_aside = |ending| fs::rename(self.path(request, ending), self.path(request, &format!("{ending}.old")));
-        let documents = [SIGNED, REFUSED_CSV, REFUSED_XML].map(set_aside);
+        let set_aside = |ending| {
+            retry_while_held(|| fs::rename(self.path(request, ending), self.path(request, &format!("{ending}.old"))))
+        };
+        let remove = |ending| retry_while_held(|| fs::remove_file(self.path(request, ending)));
         let outcomes =
-            documents.into_iter().chain([ERROR, WARNINGS].map(|ending| fs::remove_file(self.path(request, ending))));
+            [SIGNED, REFUSED_CSV, REFUSED_XML].map(set_aside).into_iter().chain([ERROR, WARNINGS].map(remove));
         // Neither a file that is absent nor one whose name would be too long is in the way.
         let is_absent =
             |error: &io::Error| matches!(error.kind(), io::ErrorKind::NotFound | io::ErrorKind::InvalidFilename);
         let failure = outcomes.filter_map(Result::err).find(|error| !is_absent(error));
         match failure {
-            None if self.path(request, SIGNED).exists() => fs::remove_file(self.path(request, SIGNED)),
+            None if self.path(request, SIGNED).exists() => remove(SIGNED),
             None => Ok(()),
             Some(error) => Err(error),
         }
@@ -69,9 +71,9 @@ impl Responses {
         self.clear(request)?;
         // They come first, so that software which finds the result finds them too.
         if let Some(warnings) = warnings {
-            warnings.persist(self.path(request, WARNINGS)).map_err(|error| failed(error.error))?;
+            files::persist(warnings, &self.path(request, WARNINGS)).map_err(&failed)?;
         }
-        file.persist(self.path(request, ending)).map_err(|error| failed(error.error))?;
+        files::persist(file, &self.path(request, ending)).map_err(&failed)?;
         files::owner_only::sync_directory(&self.0).map_err(failed)?;
         Ok(true)
     }
@@ -79,7 +81,7 @@ impl Responses {
     /// Writes a file beside `res`, for those who may read the results.
     pub(super) fn publish_beside(&self, name: &str, content: &[u8]) -> Result<(), FolderError> {
         let (path, failed) = (self.0.with_file_name(name), cannot("write the link to its page beside", &self.0));
-        self.write(content).map_err(&failed)?.persist(path).map(drop).map_err(|error| failed(error.error))
+        self.write(content).and_then(|file| files::persist(file, &path)).map_err(failed)
     }
 
     /// Returns the path to which a refused request is moved.

@@ -70,6 +70,9 @@ codes! {
     HolderUnknown = "holder-unknown", 404, No,
         "登録されていない加入者です。",
         "This signer is not set up here.";
+    HolderRefused = "holder-refused", 403, No,
+        "このアプリケーションは、別の加入者専用に設定されています。",
+        "This application's token is limited to another signer.";
     CsvNotLf = "csv-not-lf", 422, No,
         "処方データの改行がLFではありません。",
         "The data has line endings other than LF.";
@@ -85,6 +88,9 @@ codes! {
     CsvIsXml = "csv-is-xml", 422, No,
         "CSVの代わりにXMLが送信されました。xmlとして送信してください。",
         "This is XML, not CSV. Send it as `xml`.";
+    CsvNotBase64 = "csv-not-base64", 422, No,
+        "処方データは、Base64で1回だけ符号化してください。",
+        "The data must be encoded in base64 exactly once.";
     CsvWrongRecord = "csv-wrong-record", 422, No,
         "処方データの先頭レコードが正しくありません。",
         "The first record must be SJ1 for a prescription or CJ1 for a dispensing record.";
