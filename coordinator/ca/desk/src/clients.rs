@@ -2,10 +2,11 @@
 
 use std::path::Path;
 
+use der::{Decode as _, Encode as _};
 use serde::Serialize;
 use warifu_client::files::{self, FileError};
+use warifu_protocol::canonical::sha256;
 use warifu_protocol::clients::{ClientAction, ClientChange, OrderedRole};
-use warifu_protocol::transport::spki_hash;
 use warifu_protocol::{Name, OrderCommand, Refusal, SpkiHash};
 
 use crate::directory::Tabular;
@@ -92,5 +93,7 @@ pub fn client_key_in(file: &Path, bytes: &[u8]) -> Result<SpkiHash, FileError> {
     let all = files::parse_certificates_der(bytes).map_err(|reason| malformed(&reason))?;
     let [certificate] = <[Vec<u8>; 1]>::try_from(all)
         .map_err(|all| malformed(&format!("it has {} certificates, and must have only the client's own", all.len())))?;
-    spki_hash(&certificate.into()).map_err(|_| malformed("it is damaged or too large"))
+    let key = x509_cert::Certificate::from_der(&certificate)
+        .and_then(|it| it.tbs_certificate.subject_public_key_info.to_der());
+    key.map(|der| SpkiHash::new(sha256(&der))).map_err(|_| malformed("it is damaged"))
 }

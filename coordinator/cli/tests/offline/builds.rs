@@ -41,6 +41,13 @@ fn test_tools_reuse_product_build() {
 }
 
 #[test]
+fn the_build_for_windows_leaves_out_the_transport_of_the_sites() {
+    let all = product_in("-p warifu --no-default-features --edges no-dev");
+    let protocol = all.iter().find(|line| line.starts_with("warifu-protocol ")).expect("the protocol");
+    assert!(!protocol.contains("transport"), "it compiles only for Unix: {protocol}");
+}
+
+#[test]
 fn every_crate_is_in_one_tier() {
     let metadata = metadata();
     let mut members = Vec::from_iter(metadata.workspace_packages().into_iter().map(|package| package.name.as_str()));

@@ -1,5 +1,7 @@
 //! A terminal follows the roster before coordinators that serve what they like.
 
+#![cfg(unix)]
+
 use std::fs;
 use std::path::Path;
 use std::sync::{Arc, OnceLock};
