@@ -27,7 +27,7 @@ fn the_command_gives_each_file_its_verdict_and_quotes_no_data() -> anyhow::Resul
     must_contain(&all[0]["error"].to_string(), &["csv-bad-line", "第8項目（分量）", "field 8 (quantity)"])?;
     ensure_lacks!(all.to_string(), "試験");
     check(1, "good.csv --kind dispensing")?.out_has("csv-wrong-record")?;
-    check(1, "absent.csv")?.err_has("absent.csv")?;
+    must_contain(&check(1, "absent.csv good.csv")?.out, &["cannot read `absent.csv`", "accepted good.csv"])?;
     Ok(())
 }
 

@@ -4,7 +4,7 @@ use std::fmt;
 
 use warifu_protocol::language::{Text, text};
 
-use crate::layout::{DATA_BYTES_MAX, Field, Names};
+use crate::layout::{DATA_BYTES_MAX, Field, Names, Record};
 
 /// A fault of the data, and its place.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
@@ -35,10 +35,15 @@ pub enum Cause {
     },
     /// A spreadsheet or a conversion has changed the line.
     NoRecord,
+    DamagedCharacter,
+    /// Two documents were joined.
+    SecondPatient,
     CutOff,
     /// The data ends before this record of its last group of drugs.
     UnfinishedGroup,
     MissingRecord,
+    /// The group of drugs that begins in this line lacks the record.
+    IncompleteGroup,
     EmptyField,
     /// A comma inside a field has moved the next ones.
     Shifted,
@@ -46,7 +51,9 @@ pub enum Cause {
         found: usize,
         expected: usize,
     },
+    Quoted,
     NoNumber,
+    NumberAsUnit,
     NoDate,
 }
 
@@ -59,18 +66,16 @@ impl Finding {
         Self { line: Some(line), record, ..Self::of_data(cause) }
     }
 
-    pub(crate) const fn of_record(cause: Cause, (record, names): (u16, Names)) -> Self {
+    pub(crate) const fn of_record(cause: Cause, (record, names): Record) -> Self {
         Self { record: Some(record), names: Some(names), ..Self::of_data(cause) }
+    }
+
+    pub(crate) const fn near(self, line: usize) -> Self {
+        Self { line: Some(line), ..self }
     }
 
     pub(crate) fn at_field(self, position: usize, known: Option<&Field>) -> Self {
         Self { field: Some(position), names: known.map(|field| field.names), ..self }
-    }
-
-    /// Returns true if it names a line or a record.
-    #[must_use]
-    pub const fn has_place(&self) -> bool {
-        self.line.is_some() || self.record.is_some()
     }
 
     /// Returns the place and the cause as sentences.
@@ -126,12 +131,20 @@ impl Cause {
                 "It ends in CR LF or CR. End every line with LF only."
             ),
             Self::FirstRecord { expected } => text!(
-                "この種類の文書の先頭レコードは{expected}です。",
-                "The first record of this kind of document must be {expected}."
+                "指定された種類（kind）の文書は、引用符なしの{expected}で始まる必要があります。",
+                "It must begin with {expected}, without quotes, for the `kind` of document that was named."
             ),
             Self::NoRecord => text!(
-                "レコードではありません。レコードは、番号、カンマ、表示できる文字の項目からなります。",
-                "It is no record. A record is a number, a comma and its fields, in printable characters."
+                "レコード番号とカンマで始まっていません。空の行や、2件目の文書の先頭も使えません。",
+                "It does not begin with a record's number and a comma. It may be empty, or begin a second document."
+            ),
+            Self::DamagedCharacter => text!(
+                "制御文字（Ctrl-Zなど）か、文字コードの変換で失われた文字（U+FFFD）があります。",
+                "It has a control character, such as Ctrl-Z, or U+FFFD, which a conversion leaves for a lost character."
+            ),
+            Self::SecondPatient => text!(
+                "このレコードが2回あります。複数の文書がつながっています。",
+                "The data has this record twice, so several documents were joined."
             ),
             Self::CutOff => text!(
                 "データがここで切れています。切れていない場合は、最後の行をLFで終えてください。",
@@ -142,6 +155,14 @@ impl Cause {
                 "The last group of drugs lacks it, so the data is cut off."
             ),
             Self::MissingRecord => text!("このレコードがありません。", "The data has no such record."),
+            Self::IncompleteGroup => {
+                text!("この行で始まる剤に、このレコードがありません。", "The group of drugs that begins here lacks it.")
+            }
+            Self::Quoted => text!(
+                "引用符で始まる項目があります。引用符も内容として署名されます。",
+                "A field begins with a quotation mark, which is signed as a part of its text."
+            ),
+            Self::NumberAsUnit => text!("単位が数値です。", "It is a number."),
             Self::EmptyField => text!("この項目が空です。", "It is empty."),
             Self::Shifted => text!(
                 "項目の中のカンマ（1,000など）で、項目がずれています。そのカンマを除いてください。",
@@ -151,7 +172,9 @@ impl Cause {
                 "項目が{found}個あります。公開されている例では{expected}個です。",
                 "It has {found} fields, and public samples have {expected}."
             ),
-            Self::NoNumber => text!("半角の数値ではありません。", "It is not a number in ASCII digits."),
+            Self::NoNumber => {
+                text!("半角の正の数値ではありません。", "It is not a number above zero, in ASCII digits.")
+            }
             Self::NoDate => text!("日付として読めません。", "It cannot be read as a date."),
         }
     }

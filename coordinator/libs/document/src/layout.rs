@@ -11,19 +11,22 @@ pub const DATA_BYTES_MAX: usize = 1024 * 1024;
 /// A name in Japanese and in English.
 pub(crate) type Names = (&'static str, &'static str);
 
+/// A record's number and name.
+pub(crate) type Record = (u16, Names);
+
 /// The format of one kind of data.
 pub(crate) struct Format {
     pub(crate) first_record: &'static str,
     /// Each known record with the number of its fields, of which its own number is the first.
     counts: &'static [(u16, usize)],
     pub(crate) fields: &'static [Field],
-    /// The law demands these: article 21 of the Medical Practitioners Act's regulations, and article 16 of the Pharmacists
-    /// Act's.
-    pub(crate) required: &'static [(u16, Names)],
+    /// The patient's record. The law demands a patient and a drug: article 21 of the Medical Practitioners Act's
+    /// regulations, and article 16 of the Pharmacists Act's.
+    pub(crate) patient: Record,
     /// Data without one of these gets a warning.
-    pub(crate) usual: &'static [(u16, Names)],
-    /// The record that begins a group of drugs, and the one without which that group is unfinished.
-    pub(crate) group: (u16, (u16, Names)),
+    pub(crate) usual: &'static [Record],
+    /// The records that every group of drugs has, in their order. Their second field is the group's number.
+    pub(crate) group: &'static [Record],
 }
 
 /// A field whose content is checked.
@@ -39,6 +42,10 @@ pub(crate) struct Field {
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Content {
     Text,
+    /// It may be empty if the field at this position has the name's reading.
+    PatientName {
+        reading: usize,
+    },
     DrugName,
     DrugQuantity,
     Number,
@@ -68,7 +75,8 @@ const fn field(record: u16, position: usize, names: Names, content: Content) -> 
 }
 
 const PATIENT: Names = ("患者", "patient");
-const DRUG: Names = ("薬品", "drug");
+pub(crate) const DRUG: Record = (201, ("薬品", "drug"));
+const PATIENT_NAME: Names = ("患者氏名", "patient's name");
 const DOSAGE: Names = ("用法", "dosage");
 const DRUG_NAME: Names = ("薬品名称", "drug's name");
 const QUANTITY: Names = ("分量", "quantity");
@@ -87,10 +95,12 @@ const PRESCRIPTION: Format = Format {
         (101, 5), (111, 6), (181, 7), (201, 10), (211, 4), (221, 13), (231, 7), (241, 5), (281, 7), (301, 4), (302, 3),
     ],
     fields: &[
+        field(11, 3, PATIENT_NAME, Content::PatientName { reading: 4 }),
         field(13, 2, BIRTH, Content::Date),
         field(51, 2, ISSUE, Content::Date),
         field(52, 2, ("使用期限年月日", "last day of use"), Content::Date),
         field(101, 5, AMOUNT, Content::Number),
+        field(111, 5, DOSAGE, Content::Text),
         field(201, 7, DRUG_NAME, Content::DrugName),
         field(201, 8, QUANTITY, Content::DrugQuantity),
         field(201, 10, UNIT, Content::Unit),
@@ -98,9 +108,9 @@ const PRESCRIPTION: Format = Format {
         field(301, 4, ("コメント", "comment"), Content::Text),
         field(302, 3, ("検査値データ等", "test result"), Content::Text),
     ],
-    required: &[(11, PATIENT), (201, DRUG)],
-    usual: &[(13, BIRTH), (51, ISSUE), (111, DOSAGE)],
-    group: (101, (201, DRUG)),
+    patient: (11, PATIENT),
+    usual: &[(13, BIRTH), (51, ISSUE)],
+    group: &[(101, ("剤形", "dosage form")), (111, DOSAGE), DRUG],
 };
 
 #[rustfmt::skip]
@@ -111,17 +121,19 @@ const DISPENSING: Format = Format {
         (201, 8), (281, 4), (291, 4), (301, 9), (311, 4), (391, 4), (401, 3), (411, 4), (501, 3), (511, 3),
     ],
     fields: &[
+        field(1, 2, PATIENT_NAME, Content::PatientName { reading: 11 }),
         field(1, 4, BIRTH, Content::Date),
         field(5, 2, DISPENSED, Content::Date),
         field(201, 3, DRUG_NAME, Content::DrugName),
         field(201, 4, QUANTITY, Content::DrugQuantity),
         field(201, 5, UNIT, Content::Unit),
+        field(301, 3, DOSAGE, Content::Text),
         field(301, 4, AMOUNT, Content::Number),
         field(301, 5, UNIT, Content::Unit),
         field(511, 3, ("疑義照会の結果", "result of the query"), Content::Text),
     ],
-    required: &[(1, PATIENT), (201, DRUG)],
+    patient: (1, PATIENT),
     usual: &[(5, DISPENSED)],
     // The dosage has the amount that was dispensed.
-    group: (201, (301, DOSAGE)),
+    group: &[DRUG, (301, DOSAGE)],
 };

@@ -32,7 +32,9 @@ pub(super) fn prepare_adapter(args: &AdapterArgs, console: Console) -> Result<()
         AdapterArgs { undo: true, .. } => {
             (AdapterTask::Undo, "Remove [adapter] from the settings, and restart the agent.")
         }
-        AdapterArgs { certificate_only: true, .. } => (AdapterTask::CertificateOnly, "Restart the agent."),
+        AdapterArgs { certificate_only: true, .. } => {
+            (AdapterTask::CertificateOnly, "Have the machine trust the new adapter-ca.pem, and restart the agent.")
+        }
         _ => (AdapterTask::Prepare, "Restart the agent and the browser."),
     };
     let changes = AdapterChanges::plan(&args.config, task)?;

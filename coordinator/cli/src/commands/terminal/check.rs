@@ -5,7 +5,8 @@ use std::path::{Path, PathBuf};
 use serde::Serialize;
 use warifu_agent::ErrorBody;
 use warifu_client::clock::now;
-use warifu_client::files::{self, FileError};
+use warifu_client::error::chain;
+use warifu_client::files;
 use warifu_client::verify::Warning;
 use warifu_document::{DOCUMENT_FILE_BYTES_MAX, check_data, check_data_inside, to_utf8};
 use warifu_protocol::DocumentKind;
@@ -26,7 +27,7 @@ pub(crate) struct CheckArgs {
 }
 
 /// The result for one file, in JSON.
-#[derive(Serialize)]
+#[derive(Default, Serialize)]
 struct Checked {
     file: String,
     accepted: bool,
@@ -34,10 +35,13 @@ struct Checked {
     /// The error that signing would give.
     #[serde(skip_serializing_if = "Option::is_none")]
     error: Option<ErrorBody>,
+    /// The reason why the file was not checked.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    unreadable: Option<String>,
 }
 
 pub(super) fn check(args: &CheckArgs, console: Console) -> Result<(), CommandError> {
-    let all = args.files.iter().map(|file| check_file(file, args.kind.into())).collect::<Result<Vec<_>, _>>()?;
+    let all = Vec::from_iter(args.files.iter().map(|file| check_file(file, args.kind.into())));
     console.data(&all, || Vec::from_iter(all.iter().flat_map(Checked::lines)).join("\n"));
     match all.iter().filter(|checked| !checked.accepted).count() {
         0 => Ok(()),
@@ -45,22 +49,29 @@ pub(super) fn check(args: &CheckArgs, console: Console) -> Result<(), CommandErr
     }
 }
 
-fn check_file(file: &Path, kind: DocumentKind) -> Result<Checked, FileError> {
+fn check_file(file: &Path, kind: DocumentKind) -> Checked {
+    let refused = Checked { file: file.display().to_string(), ..Checked::default() };
     let outcome = match files::read(file, "document", DOCUMENT_FILE_BYTES_MAX) {
         Ok(xml) if is_xml(&xml) => to_utf8(&xml).and_then(|xml| check_data_inside(&xml, kind)).map_err(ErrorBody::from),
         Ok(data) => check_data(&data, kind).map_err(ErrorBody::from),
-        Err(error) => Err(ErrorBody::too_large(&error).ok_or(error)?),
+        Err(error) => match ErrorBody::too_large(&error) {
+            Some(too_large) => Err(too_large),
+            None => return Checked { unreadable: Some(chain(&error)), ..refused },
+        },
     };
-    let warnings = outcome.as_ref().map(|checked| Warning::of_data(checked, now())).unwrap_or_default();
-    Ok(Checked { file: file.display().to_string(), accepted: outcome.is_ok(), warnings, error: outcome.err() })
+    match outcome {
+        Ok(checked) => Checked { accepted: true, warnings: Warning::of_data(&checked, now()), ..refused },
+        Err(error) => Checked { error: Some(error), ..refused },
+    }
 }
 
 impl Checked {
     fn lines(&self) -> Vec<String> {
         let verdict = if self.accepted { "accepted" } else { "REFUSED" };
+        let unreadable = self.unreadable.iter().map(|reason| format!("  {reason}"));
         let error = self.error.iter().map(|error| format!("  {}: {} {error}", error.code, error.ja));
         let warnings = self.warnings.iter().map(|Warning { code, ja, en }| format!("  warning {code}: {ja} {en}"));
-        let lines = [format!("{verdict} {}", self.file)].into_iter().chain(error).chain(warnings);
+        let lines = [format!("{verdict} {}", self.file)].into_iter().chain(unreadable).chain(error).chain(warnings);
         lines.map(|line| warifu_protocol::printable::line(&line)).collect()
     }
 }

@@ -11,6 +11,7 @@ async fn every_interface_signs_documents_or_explains_refusal() -> anyhow::Result
     let run = crate::cluster::running().await?;
     let doctor = run.holder("dr-1", "Medical Doctor").await?;
     let config = configure(&run, "machine", &[(&doctor, true)])?;
+    check_doubtful_settings(&run, &config)?;
     let agent = Agent::start(&config, None)?;
     check_without_login(&agent)?;
     ensure!(agent.log_in("dr-1")?.0 == 200);
@@ -155,6 +156,14 @@ async fn every_interface_signs_documents_or_explains_refusal() -> anyhow::Result
         ensure!(signed(&slow.sign("dr-1", "late")?)? == by_folder, "a file takes over the request that has its name");
     }
     Ok(())
+}
+
+fn check_doubtful_settings(run: &Running, config: &Path) -> anyhow::Result<()> {
+    run.write("machine/jpki.der", run.cluster.jpki.certificate_der())?;
+    let trust = "[trust]\ncrls = ['ldap://crl.example/cn=CA']\ntimestamp_anchors = ['jpki.der']\n";
+    run.write("machine/doubtful.toml", fs::read_to_string(config)? + trust)?;
+    let said = run.ends(0, "terminal serve --check --config machine/doubtful.toml")?.err;
+    must_contain(&said, &["folder` does not exist", "cn=CA, which cannot be fetched", "is a CA of cards"])
 }
 
 fn check_without_login(agent: &Agent) -> anyhow::Result<()> {

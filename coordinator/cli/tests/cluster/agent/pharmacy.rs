@@ -6,6 +6,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use warifu_api::Problem;
 use warifu_client::clock::now;
 use warifu_client::files::files_in;
+use warifu_document::{Prescriber, SignaturePlace, XmlDocument};
 use warifu_protocol::{DocumentKind, Fault, UnixMillis};
 use warifu_testkit::{DAY, HOUR, ensure_contains, ensure_eq, eventually, http, set_validity};
 use warifu_trial::pki::{TimestampAuthority, signing_validity};
@@ -255,7 +256,7 @@ async fn another_doctor_or_facility(run: &Running, hospital: &Hospital, gateway:
 
 fn another_prescription_or_patient(hospital: &Hospital) -> anyhow::Result<()> {
     let id = warifu_trial::cluster::document_id;
-    let xml = BASE64.encode(sample::new_prescription().replace("<Version ", "<Version id='Dispensing' "));
+    let xml = BASE64.encode(sample::new_prescription_on(now()).replace("<Version ", "<Version id='Dispensing' "));
     ensure_eq!(hospital.codes(&json!({ "holder": "dr-1", "id": id(), "xml": xml }))?, "not-dispensable");
     let prescription = BASE64.encode(signed_prescription(&Ca::new("Third").rsa_doctor(1, "試験 医師")));
     for (from, to, waiver, warning) in [
@@ -266,7 +267,7 @@ fn another_prescription_or_patient(hospital: &Hospital) -> anyhow::Result<()> {
     ] {
         let mut record = json!({
             "holder": "ph", "kind": "dispensing", "id": id(), "waive": ["chain", "revocation"], "prescription": prescription,
-            "csv": BASE64.encode(dispensing_data(PRESCRIPTION_ID).replace(from, to)),
+            "csv": BASE64.encode(dispensing_data(now(), PRESCRIPTION_ID).replace(from, to)),
         });
         let (_, mut refusal) = hospital.ask("POST /v1/sign", &record)?;
         ensure_eq!(refusal["code"], "document-refused");
@@ -278,14 +279,15 @@ fn another_prescription_or_patient(hospital: &Hospital) -> anyhow::Result<()> {
 }
 
 /// The pharmacist works at the hospital.
-/// Its day lies in the period of the sample prescription.
-fn dispensing_data(prescription_id: &str) -> String {
-    sample::dispensing_data_on(crate::offline::verify::support::SIGNING_TIME, prescription_id)
-        .replace("薬局,13,4,", "薬局,13,1,")
+fn dispensing_data(day: UnixMillis, prescription_id: &str) -> String {
+    sample::dispensing_data_on(day, prescription_id).replace("薬局,13,4,", "薬局,13,1,")
 }
 
+/// Returns a record that dispenses the prescription on its day of issue.
 fn dispensing(prescription: &str) -> anyhow::Result<Value> {
-    let xml = BASE64.encode(warifu_document::dispensing_of_data(dispensing_data("").as_bytes(), prescription)?);
+    let issued = Prescriber::at(&XmlDocument::parse(prescription.as_bytes())?, SignaturePlace::Prescription).issued;
+    let data = dispensing_data(issued.context("a day of issue")?, "");
+    let xml = BASE64.encode(warifu_document::dispensing_of_data(data.as_bytes(), prescription)?);
     Ok(json!({ "holder": "ph", "kind": "dispensing", "id": warifu_trial::cluster::document_id(), "xml": xml }))
 }
 

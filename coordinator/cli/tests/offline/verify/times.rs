@@ -7,6 +7,7 @@ use rcgen::RevocationReason::{
     Unspecified,
 };
 use rcgen::RevokedCertParams;
+use warifu_client::verify::Concern;
 use warifu_document::sample;
 use warifu_protocol::DocumentKind;
 use warifu_testkit::{resign_crl, set_validity};
@@ -247,7 +248,7 @@ fn a_verdict_names_the_doctor_and_warns_once_the_period_has_ended() {
             report.signatures[0].signer.as_ref().unwrap().name == Some(NAME.into())
                 && report.to_string().contains(NAME)
         );
-        report.signatures[0].has_concern(warifu_client::verify::Concern::PeriodEnded)
+        report.signatures[0].has_concern(Concern::PeriodEnded)
     };
     // Hour 0 is 09:00 on the day of issue.
     assert_eq!([86, 87].map(|now| warns(signed(""), now)), [false, true]);
@@ -257,4 +258,6 @@ fn a_verdict_names_the_doctor_and_warns_once_the_period_has_ended() {
         warifu_document::dispensing_of_data(data.as_bytes(), &signed("")).unwrap()
     };
     assert_eq!([86, 87].map(|at| warns(dispensed(at), 1000)), [false, true], "the day of dispensing counts");
+    let is_early = |at| Case::of(dispensed(at)).report().signatures[0].has_concern(Concern::DispensedEarly);
+    assert_eq!([-10, -9].map(is_early), [true, false]);
 }

@@ -222,8 +222,11 @@ impl From<Finding> for ErrorBody {
             _ => Code::CsvBadLine,
         };
         let error = Self::new(code);
-        // The other codes' own messages say all that is known.
-        if finding.has_place() || code == Code::CsvNotBase64 { error.followed_by(finding.text()) } else { error }
+        match code {
+            Code::CsvBadLine | Code::CsvWrongRecord => error.with_text(finding.text()),
+            Code::CsvNotLf | Code::CsvNotBase64 => error.followed_by(finding.text()),
+            _ => error,
+        }
     }
 }
 

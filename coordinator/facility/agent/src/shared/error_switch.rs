@@ -18,7 +18,9 @@ impl Agent {
     /// Fails with the error that is switched on.
     pub(crate) fn check_error_switch(&self, holder: &Name) -> Result<(), ErrorBody> {
         let Some(directory) = &self.config.error_switches else { return Ok(()) };
-        let read = |file: &Path| files::read_text(file, "error's code", FILE_BYTES_MAX).ok();
+        // A shell creates the file before it writes the code.
+        let read =
+            |file: &Path| files::read_text(file, "error's code", FILE_BYTES_MAX).ok().filter(|text| !text.is_empty());
         let once = directory.join(ONCE_FILE);
         // Of two requests at a time, only one can delete the file.
         let text = read(&once).filter(|_| files::remove(&once).is_ok()).or_else(|| read(&directory.join(LASTING_FILE)));

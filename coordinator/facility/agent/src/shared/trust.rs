@@ -305,10 +305,6 @@ fn cas_of_cards_among_stampers(options: &VerifyOptions, chain: &RosterChain) -> 
 
 fn read_options(section: Option<&TrustConfig>) -> Result<(VerifyOptions, Vec<String>), AgentError> {
     let config = section.cloned().unwrap_or_default();
-    let is_http = |url: &str| ["http://", "https://"].iter().any(|scheme| url.to_ascii_lowercase().starts_with(scheme));
-    if let Some(url) = config.crls.iter().find(|source| is_url(source) && !is_http(source)) {
-        return Err(inconsistent(format!("has {url} under `crls` in [trust]; give an HTTP address or a file instead")));
-    }
     let invalid = |key: &'static str| {
         move |error: LoadError| inconsistent(format!("has invalid `{key}` in [trust]: {}", chain(&error)))
     };
@@ -327,6 +323,11 @@ fn read_options(section: Option<&TrustConfig>) -> Result<(VerifyOptions, Vec<Str
         at: None,
     };
     let mut remarks = [anchors.unused(), timestamp_anchors.unused(), crl_signers.unused()].concat();
+    let is_http = |url: &str| ["http://", "https://"].iter().any(|scheme| url.to_ascii_lowercase().starts_with(scheme));
+    let unfetchable = config.crls.iter().filter(|source| is_url(source) && !is_http(source));
+    remarks.extend(
+        unfetchable.map(|url| format!("`crls` has {url}, which cannot be fetched; give an HTTP address or a file")),
+    );
     if options.timestamp_anchors.is_empty() {
         remarks.push(
             "no timestamp CA is trusted, so a prescription is not dispensed once its certificate has expired or been \

@@ -84,6 +84,7 @@ pub enum Concern {
     IssueDateDiffers,
     NotIssuedNow,
     PeriodEnded,
+    DispensedEarly,
     TimestampUnverified,
 }
 
@@ -139,6 +140,11 @@ impl Concern {
                 "period-ended",
                 "処方箋の使用期間（レコード52の日まで。なければ交付の日を含めて4日間）が過ぎています。リフィルや分割調剤の2回目以降でなければ、処方医の確認が必要です。",
                 "The prescription's period has ended: with the day in record 52, or else with its fourth day. Unless this is a refill or a later part of it, the doctor must be asked.",
+            ],
+            Self::DispensedEarly => [
+                "dispensed-before-issue",
+                "調剤年月日（レコード5）が、処方箋の交付年月日より前です。",
+                "The day of dispensing (record 5) lies before the prescription's day of issue.",
             ],
             Self::TimestampUnverified => [
                 "timestamp-unverified",

@@ -153,9 +153,10 @@ fn verify_signature(
     let paths = (!cas.is_empty()).then(|| paths_of_signer(cas, &certificate, &others));
     let unverified = report.timestamps.problem.as_ref().map(|_| Concern::TimestampUnverified);
     // An archived dispensing record must not look late only because it is read late.
-    let dispensed = day_of_dispensing(document).unwrap_or_else(|| times.present());
-    let has_ended = prescriber.end.is_some_and(|end| end <= dispensed);
-    let remarks = [has_ended.then_some(Concern::PeriodEnded), unverified];
+    let dispensed = day_of_dispensing(document);
+    let has_ended = prescriber.end.is_some_and(|end| end <= dispensed.unwrap_or_else(|| times.present()));
+    let is_early = dispensed.is_some() && dispensed < prescriber.issued;
+    let remarks = [has_ended.then_some(Concern::PeriodEnded), is_early.then_some(Concern::DispensedEarly), unverified];
     report.detail.signer = Some(Arc::new(SignerFacts {
         is_of_unknown_ca: matches!(paths, Some(Err(NoPath::Unknown(_))))
             && !cas.listed().any(|ca| names_issuer(&certificate, ca)),

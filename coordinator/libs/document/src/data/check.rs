@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 use warifu_protocol::DocumentKind;
 
 use crate::finding::{Cause, Finding};
-use crate::layout::{Content, DATA_BYTES_MAX, Field, Format};
+use crate::layout::{Content, DATA_BYTES_MAX, DRUG, Field, Format, Record};
 use crate::records::date;
 
 /// Further doubts are not reported. A spreadsheet that pads every line would cause one for each.
@@ -22,10 +22,13 @@ const ENCODED_STARTS: [&str; 2] = ["U0ox", "Q0ox"];
 pub(super) fn check(data: &[u8], kind: DocumentKind) -> Result<Vec<Finding>, Finding> {
     let format = Format::of(kind);
     let text = readable(data, format)?;
-    let mut checker = Checker { format, doubts: Vec::new(), fewest_fields: BTreeMap::new(), is_in_group: false };
+    let (doubts, fewest_fields, groups, is_in_group) = Default::default();
+    let (mut checker, mut values) = (Checker { format, doubts, fewest_fields, groups, is_in_group }, Vec::new());
     let mut lines = text.trim_end_matches('\n').split('\n').zip(1..).skip(1).peekable();
     while let Some((line, number)) = lines.next() {
-        checker.line(line, number, lines.peek().is_none() && !text.ends_with('\n'))?;
+        values.clear();
+        values.extend(line.split(','));
+        checker.line(line, &values, number, lines.peek().is_none() && !text.ends_with('\n'))?;
     }
     checker.finish()
 }
@@ -63,7 +66,7 @@ fn readable<'a>(data: &'a [u8], format: &Format) -> Result<&'a str, Finding> {
         return Err(Finding::in_line(Cause::LineEnd, line_at(end), None));
     }
     if text.split(['\n', ',']).next() != Some(format.first_record) {
-        return refuse(Cause::FirstRecord { expected: format.first_record });
+        return Err(Finding::in_line(Cause::FirstRecord { expected: format.first_record }, 1, None));
     }
     Ok(text)
 }
@@ -73,16 +76,26 @@ struct Checker<'a> {
     doubts: Vec<Finding>,
     /// For each record's number so far. A record that no source shows is compared with its own earlier ones.
     fewest_fields: BTreeMap<&'a str, usize>,
+    /// By their numbers.
+    groups: BTreeMap<&'a str, Group>,
     is_in_group: bool,
 }
 
+struct Group {
+    first_line: usize,
+    /// A bit for each record of [`Format::group`] that it has.
+    members: u8,
+}
+
 impl<'a> Checker<'a> {
-    /// `is_open` is true for a last line without a line feed.
-    fn line(&mut self, line: &'a str, number: usize, is_open: bool) -> Result<(), Finding> {
-        let (digits, found) = (line.split(',').next().unwrap_or_default(), line.split(',').count());
-        let record = record_of(line);
-        let is_numbered = !digits.is_empty() && digits.bytes().all(|byte| byte.is_ascii_digit());
-        if !is_numbered || line.contains(is_damage) || (found == 1 && !is_open) {
+    /// `is_open` is true for a last line without a line feed. `values` are the line's fields.
+    fn line(&mut self, line: &str, values: &[&'a str], number: usize, is_open: bool) -> Result<(), Finding> {
+        let (digits, found, record) = (values[0], values.len(), record_of(line));
+        let in_line = |cause| Finding::in_line(cause, number, record);
+        if line.contains(is_damage) {
+            return Err(in_line(Cause::DamagedCharacter));
+        }
+        if digits.is_empty() || !digits.bytes().all(|byte| byte.is_ascii_digit()) || (found == 1 && !is_open) {
             return Err(Finding::in_line(Cause::NoRecord, number, None));
         }
         let known = record.and_then(|record| self.format.count_of(record));
@@ -91,55 +104,62 @@ impl<'a> Checker<'a> {
         if is_open && (found < known.or_else(|| self.fewest_fields.get(digits).copied()).unwrap_or(2) || lacks_last) {
             return Err(cut_off(self.format, line, number));
         }
+        if record == Some(self.format.patient.0) && self.has(self.format.patient) {
+            return Err(Finding::of_record(Cause::SecondPatient, self.format.patient).near(number));
+        }
         let has_more = known.is_some_and(|known| found > known);
-        let mut doubts = Vec::new();
+        let count = known.filter(|known| *known != found).map(|expected| Cause::FieldCount { found, expected });
+        let quoted = values.iter().any(|value| value.starts_with('"')).then_some(Cause::Quoted);
+        self.doubts.extend(count.into_iter().chain(quoted).map(in_line));
         for field in fields() {
-            let value = line.split(',').nth(field.position - 1).unwrap_or_default();
-            let at = |cause| Finding::in_line(cause, number, record).at_field(field.position, Some(field));
-            doubts.extend(judge(field, value, has_more).map_err(at)?.map(at));
+            let at = |cause| in_line(cause).at_field(field.position, Some(field));
+            self.doubts.extend(judge(field, values, has_more).map_err(at)?.map(at));
         }
-        if let Some(expected) = known.filter(|known| *known != found) {
-            doubts.insert(0, Finding::in_line(Cause::FieldCount { found, expected }, number, record));
-        }
-        self.doubts.extend(doubts.into_iter().take(DOUBTS_MAX - self.doubts.len()));
+        self.doubts.truncate(DOUBTS_MAX);
         self.fewest_fields.entry(digits).and_modify(|fewest| *fewest = found.min(*fewest)).or_insert(found);
-        let (opening, (closing, _)) = self.format.group;
-        self.is_in_group = record == Some(opening) || (self.is_in_group && record != Some(closing));
+        if let Some(place) = self.format.group.iter().position(|(member, _)| record == Some(*member)) {
+            self.groups.entry(values[1]).or_insert(Group { first_line: number, members: 0 }).members |= 1 << place;
+            self.is_in_group = place + 1 < self.format.group.len();
+        }
         Ok(())
     }
 
-    fn finish(mut self) -> Result<Vec<Finding>, Finding> {
-        let seen = Vec::from_iter(self.fewest_fields.keys().filter_map(|digits| record_of(digits)));
-        let missing = |records: &'static [_]| {
-            let absent = records.iter().filter(|(record, _)| !seen.contains(record));
-            absent.map(|record| Finding::of_record(Cause::MissingRecord, *record))
-        };
-        if let Some(finding) = missing(self.format.required).next() {
+    fn has(&self, (record, _): Record) -> bool {
+        self.fewest_fields.keys().any(|digits| record_of(digits) == Some(record))
+    }
+
+    fn finish(self) -> Result<Vec<Finding>, Finding> {
+        let missing = |record: &Record| (!self.has(*record)).then(|| Finding::of_record(Cause::MissingRecord, *record));
+        if let Some(finding) = [self.format.patient, DRUG].iter().find_map(missing) {
             return Err(finding);
         }
-        if self.is_in_group {
-            return Err(Finding::of_record(Cause::UnfinishedGroup, self.format.group.1));
+        if let Some(last) = self.format.group.last().filter(|_| self.is_in_group) {
+            return Err(Finding::of_record(Cause::UnfinishedGroup, *last));
         }
-        self.doubts.extend(missing(self.format.usual));
-        self.doubts.truncate(DOUBTS_MAX);
-        Ok(self.doubts)
+        let incomplete = self.groups.values().flat_map(|group| {
+            let absent = (0..).zip(self.format.group).filter(|(place, _)| group.members & 1 << place == 0);
+            absent.map(|(_, record)| Finding::of_record(Cause::IncompleteGroup, *record).near(group.first_line))
+        });
+        let usual = self.format.usual.iter().filter_map(missing);
+        Ok(self.doubts.iter().cloned().chain(usual).chain(incomplete).take(DOUBTS_MAX).collect())
     }
 }
 
 /// Returns a doubt about a field's value, or the reason to refuse it. A later version of the format may add fields, so
 /// further ones count as a shift only if this value then makes no sense.
-fn judge(field: &Field, value: &str, has_more_fields: bool) -> Result<Option<Cause>, Cause> {
+fn judge(field: &Field, values: &[&str], has_more_fields: bool) -> Result<Option<Cause>, Cause> {
+    let at = |position: usize| values.get(position - 1).copied().unwrap_or_default();
+    let (value, is_empty) = (at(field.position), |position| at(position).trim().is_empty());
+    let unless_shifted = |doubt| if has_more_fields { Err(Cause::Shifted) } else { Ok(Some(doubt)) };
     match field.content {
-        Content::DrugName | Content::DrugQuantity if value.trim().is_empty() => Err(Cause::EmptyField),
-        _ if value.trim().is_empty() => Ok(Some(Cause::EmptyField)),
-        Content::DrugQuantity | Content::Number if !is_number(value) => {
-            if has_more_fields {
-                Err(Cause::Shifted)
-            } else {
-                Ok(Some(Cause::NoNumber))
-            }
-        }
-        Content::Unit if has_more_fields && is_number(value) => Err(Cause::Shifted),
+        Content::DrugName | Content::DrugQuantity if is_empty(field.position) => Err(Cause::EmptyField),
+        Content::PatientName { reading } if is_empty(field.position) && is_empty(reading) => Err(Cause::EmptyField),
+        _ if is_empty(field.position) => Ok(Some(Cause::EmptyField)),
+        Content::DrugQuantity | Content::Number => match number(value) {
+            Some(number) => Ok((number <= 0.0).then_some(Cause::NoNumber)),
+            None => unless_shifted(Cause::NoNumber),
+        },
+        Content::Unit if number(value).is_some() => unless_shifted(Cause::NumberAsUnit),
         Content::Date if date(value).is_none() => Ok(Some(Cause::NoDate)),
         _ => Ok(None),
     }
@@ -159,8 +179,8 @@ fn record_of(line: &str) -> Option<u16> {
     line.split(',').next().filter(|digits| digits.len() <= RECORD_DIGITS_MAX)?.parse().ok()
 }
 
-fn is_number(value: &str) -> bool {
-    value.bytes().all(|byte| byte.is_ascii_digit() || byte == b'.') && value.parse::<f64>().is_ok()
+fn number(value: &str) -> Option<f64> {
+    value.bytes().all(|byte| byte.is_ascii_digit() || byte == b'.').then(|| value.parse().ok())?
 }
 
 /// A conversion leaves the replacement character where it has lost one.

@@ -53,8 +53,10 @@ fn data_that_the_service_would_refuse_is_refused_by_its_fault() {
         (with("\n2,1"), Cause::NoRecord),
         (with("1E+00,1"), Cause::NoRecord),
         (with("１,1"), Cause::NoRecord),
-        (with("2,\0"), Cause::NoRecord),
-        (with("1,\u{fffd}田"), Cause::NoRecord),
+        (with("2,\0"), Cause::DamagedCharacter),
+        (with("1,\u{fffd}田"), Cause::DamagedCharacter),
+        (format!("{}{good}", good.trim_end()).into(), Cause::SecondPatient),
+        (good.replace("試験　患者,ｼｹﾝ ｶﾝｼﾞｬ", " ,").into(), Cause::EmptyField),
     ];
     for (data, cause) in rows {
         assert_eq!(outcome(&data, Prescription).map_err(|finding| finding.cause), Err(cause));
@@ -104,8 +106,8 @@ fn a_refusal_names_the_record_and_the_field_in_both_languages() {
         assert!(said.ja.contains(ja) && said.en.contains(en), "{said:?}");
     }
     let birth =
-        outcome(format!("{}19700101,試", whole(Prescription)).as_bytes().split_last().expect("bytes").1, Prescription);
-    assert!(!birth.expect_err("a cut").to_string().contains("1970"), "a long number is not quoted");
+        outcome(format!("{}0101,試", whole(Prescription)).as_bytes().split_last().expect("bytes").1, Prescription);
+    assert!(!birth.expect_err("a cut").to_string().contains("101"), "a long number is not quoted");
 }
 
 #[test]
@@ -118,6 +120,12 @@ fn what_no_source_forbids_is_only_doubted() {
         (Prescription, "一丁目", "一丁目,", vec![Cause::FieldCount { found: 4, expected: 3 }]),
         (Prescription, ",3,1,錠", ",３,1,錠", vec![Cause::NoNumber]),
         (Prescription, ",3,1,錠", ",0.5,1,", vec![Cause::EmptyField]),
+        (Prescription, ",3,1,錠", ",0,1,5", vec![Cause::NoNumber, Cause::NumberAsUnit]),
+        (Prescription, "試験　患者", "", vec![Cause::EmptyField]),
+        (Prescription, "試験　患者", "\"試験　患者\"", vec![Cause::Quoted]),
+        (Prescription, "１日３回毎食後　服用", "", vec![Cause::EmptyField]),
+        (Prescription, "\n201,1,", "\n201,2,", vec![Cause::IncompleteGroup; 3]),
+        (Dispensing, "\n201,", "\n201,2,別錠,1,錠,2,9,\n201,", vec![Cause::IncompleteGroup]),
         (Prescription, "20260401", "20260431", vec![Cause::NoDate]),
         (Prescription, "51,20260401\n", "", vec![Cause::MissingRecord]),
         (Dispensing, "3,,\n", "3\n", vec![Cause::FieldCount { found: 7, expected: 9 }]),

@@ -79,6 +79,9 @@ impl AdapterChanges {
                 return Err(AdapterError::NoStore);
             }
             let old = files::read(&path, "hosts file", HOSTS_BYTES_MAX)?;
+            if old.contains(&0) {
+                return Err(files::malformed(&path, "hosts file", "it is UTF-16; save it as ANSI or UTF-8").into());
+            }
             let new = match task {
                 AdapterTask::Undo => hosts::without_entry(&old),
                 _ => hosts::with_entry(&old).map_err(|line| AdapterError::OtherAddress { path, line })?,
