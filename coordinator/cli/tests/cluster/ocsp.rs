@@ -100,7 +100,7 @@ async fn answer(mut stream: TcpStream, directory: &Path, life: &str) -> anyhow::
         "ocsp -index index.txt -CA ca.crt -rsigner responder.crt -rkey responder.key {life} -reqin request.der \
          -respout answer.der -noverify"
     );
-    openssl(directory, &line).inspect_err(|error| eprintln!("OpenSSL has not answered: {error:#}"))?;
+    openssl(directory, &line).expect("OpenSSL answers");
     let headers = ["content-type: application/ocsp-response", "connection: close"];
     Ok(stream.write_all(&http::response(200, &headers, &fs::read(directory.join("answer.der"))?)).await?)
 }

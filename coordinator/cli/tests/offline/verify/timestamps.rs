@@ -253,6 +253,20 @@ fn a_timestamp_ca_that_was_issued_again_vouches_for_earlier_tokens() {
 }
 
 #[test]
+fn an_authority_that_is_listed_itself_counts_only_from_its_start() {
+    for (start, counts) in [(NOW, true), (STAMPED_AT.plus(HOUR), false)] {
+        let mut pharmacy = Pharmacy::new();
+        let signer = authority(&pharmacy.timestamp_ca, |params| set_validity(params, start, TODAY));
+        let timestamp_anchors = vec![Certificate::parse_in(Profile::RelyingParty, &signer.certificate).unwrap()];
+        let options =
+            VerifyOptions { anchors: vec![pharmacy.signing_ca.certificate()], timestamp_anchors, ..Default::default() };
+        pharmacy.verifier = Verifier::new(options, &[]);
+        let xml = signer.stamp(&pharmacy.signed, STAMPED_AT).unwrap();
+        if counts { drop(pharmacy.assert_counts(&xml)) } else { pharmacy.assert_void(&xml, "is valid from") }
+    }
+}
+
+#[test]
 fn a_token_from_the_future_is_void() {
     let pharmacy = Pharmacy::new();
     let xml = authority(&pharmacy.timestamp_ca, |_| {}).stamp(&pharmacy.signed, TODAY.plus(HOUR)).unwrap();
