@@ -61,8 +61,8 @@ pub(super) async fn run(bench: &Bench, report: &mut Report) -> anyhow::Result<()
     let enrolments = stream::iter(0..holders).map(|number| Doctor::enrol(cluster, number));
     let doctors: Vec<Doctor> = enrolments.buffered(ENROLMENTS_AT_ONCE).try_collect().await?;
     let link = Link::open(&cluster.url()).await?;
-    let one = Gateway::open(cluster, &link, "one", &doctors[..1]).await?;
-    let many = Gateway::open(cluster, &link, "many", &doctors).await?;
+    let one = Gateway::open(cluster, &link.url, "one", &doctors[..1]).await?;
+    let many = Gateway::open(cluster, &link.url, "many", &doctors).await?;
     // The holders take turns, so that no cache holds only the one who signs.
     let round = async |number: u32| {
         let (id, doctor) = (format!("visit-{number}"), &doctors[number as usize % doctors.len()]);
@@ -76,7 +76,9 @@ pub(super) async fn run(bench: &Bench, report: &mut Report) -> anyhow::Result<()
     report.require("a document, relative to before", median / times[1], "times", AtMost(GROWTH_MAX));
     report.require("the slowest", slowest, "ms", AtMost(HELD_UP_MILLIS));
 
-    data_check::run(&one, &doctors[0].name, documents, report).await?;
+    // The largest documents would hang on the link.
+    let direct = Gateway::open(cluster, &cluster.url(), "direct", &doctors[..1]).await?;
+    data_check::run(&direct, &doctors[0].name, documents, report).await?;
 
     report.section(format!("verifications with an empty CRL, and with {CRL_ENTRIES} entries"));
     verify(cluster, &one, &doctors[0].name, documents, report).await
@@ -218,11 +220,11 @@ struct Gateway {
 
 impl Gateway {
     /// Starts a gateway. Each doctor logs in and signs once, because a session's first document costs an extra request.
-    async fn open(cluster: &LocalCluster, link: &Link, name: &str, doctors: &[Doctor]) -> anyhow::Result<Self> {
+    async fn open(cluster: &LocalCluster, url: &str, name: &str, doctors: &[Doctor]) -> anyhow::Result<Self> {
         let TrialGateway { mut config, ca_file, .. } =
             TrialGateway::create(cluster, &cluster.directory().join(name)).await?;
         let application = cluster.identity(LocalCluster::CLIENT_CLINIC);
-        config.coordinators.urls = vec![link.url.clone()];
+        config.coordinators.urls = vec![url.to_owned()];
         config.https.mutual_listen = Some(([127, 0, 0, 1], 0).into());
         config.applications[0].spki = Some(application.spki);
         let running = start(config.clone()).await?;

@@ -43,7 +43,7 @@ impl Prescriber {
     /// Reads a prescription's data before it is wrapped in XML.
     #[must_use]
     pub fn of_data(data: &[u8]) -> Self {
-        Self::of_records(&Records::of_data(data))
+        Self::of_records(&Records::without_drugs(data))
     }
 
     fn of_records(records: &Records) -> Self {

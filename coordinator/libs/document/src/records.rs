@@ -27,7 +27,7 @@ impl Records {
         let mut text = document.tree().text_content_deep(element);
         text.retain(|digit| digit.is_ascii_alphanumeric() || "+/=".contains(digit));
         let pieces = text.split('=').map(|piece| &piece[..piece.len() - usize::from(piece.len() % 4 == 1)]);
-        Self::of_data(&Vec::from_iter(pieces.flat_map(|piece| BASE64.decode(piece).unwrap_or_default())))
+        Self::read(&Vec::from_iter(pieces.flat_map(|piece| BASE64.decode(piece).unwrap_or_default())), |_| true)
     }
 
     /// Returns the pharmacy's own data in a dispensing record.
@@ -36,17 +36,21 @@ impl Records {
         Some(Self::inside(document, element))
     }
 
-    pub(crate) fn of_data(data: &[u8]) -> Self {
+    /// Skips records with plain numbers of three digits. They describe drugs, and are nearly all of a long document.
+    pub(crate) fn without_drugs(data: &[u8]) -> Self {
+        Self::read(data, |line| !matches!(line.as_bytes(), [b'1'..=b'9', b'0'..=b'9', b'0'..=b'9', b',', ..]))
+    }
+
+    fn read(data: &[u8], is_wanted: impl Fn(&&str) -> bool) -> Self {
         // A byte order mark overrides either encoding.
         let (text, _, is_damaged) = UTF_8.decode(data);
         let text = match is_damaged.then(|| SHIFT_JIS.decode(data)) {
             Some((other, _, false)) => other,
             _ => text,
         };
-        let plain = text.chars().map(half_width).filter_map(|character| match character {
-            '\n'..='\r' | '\u{1c}'..='\u{1e}' | '\u{85}' | '\u{2028}' | '\u{2029}' => Some('\n'),
-            '"' => None,
-            _ => (!is_hidden(character)).then_some(character),
+        let plain = text.split(is_line_end).filter(is_wanted).flat_map(|line| {
+            let shown = line.chars().map(half_width).filter(|character| *character != '"' && !is_hidden(*character));
+            shown.chain(['\n'])
         });
         Self(plain.collect())
     }
@@ -59,6 +63,10 @@ impl Records {
             (found == Ok(number)).then(|| std::array::from_fn(|_| fields.next().unwrap_or_default()))
         })
     }
+}
+
+fn is_line_end(character: char) -> bool {
+    matches!(character, '\n'..='\r' | '\u{1c}'..='\u{1e}' | '\u{85}' | '\u{2028}' | '\u{2029}')
 }
 
 /// Reads a date as `YYYYMMDD`, as `GYYMMDD` with the number of an era, or with separators. A time after it is ignored.

@@ -27,7 +27,8 @@ pub(super) fn check(data: &[u8], kind: DocumentKind) -> Result<Vec<Finding>, Fin
     let mut lines = text.trim_end_matches('\n').split('\n').zip(1..).skip(1).peekable();
     while let Some((line, number)) = lines.next() {
         values.clear();
-        values.extend(line.split(','));
+        // For short fields, a set of characters is found faster than a single one.
+        values.extend(line.split([',']));
         checker.line(line, &values, number, lines.peek().is_none() && !text.ends_with('\n'))?;
     }
     checker.finish()
@@ -90,7 +91,7 @@ struct Group {
 impl<'a> Checker<'a> {
     /// `is_open` is true for a last line without a line feed. `values` are the line's fields.
     fn line(&mut self, line: &str, values: &[&'a str], number: usize, is_open: bool) -> Result<(), Finding> {
-        let (digits, found, record) = (values[0], values.len(), record_of(line));
+        let (digits, found, record) = (values[0], values.len(), record_of(values[0]));
         let in_line = |cause| Finding::in_line(cause, number, record);
         if line.contains(is_damage) {
             return Err(in_line(Cause::DamagedCharacter));
@@ -176,7 +177,7 @@ fn cut_off(format: &Format, line: &str, number: usize) -> Finding {
 }
 
 fn record_of(line: &str) -> Option<u16> {
-    line.split(',').next().filter(|digits| digits.len() <= RECORD_DIGITS_MAX)?.parse().ok()
+    line.split([',']).next().filter(|digits| digits.len() <= RECORD_DIGITS_MAX)?.parse().ok()
 }
 
 fn number(value: &str) -> Option<f64> {
