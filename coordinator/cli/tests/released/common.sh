@@ -255,6 +255,11 @@ sign_at() {
         jq -r .xml printed | base64 -d >"$3.xml"
 }
 
+# The releases' sample of dispensing data has a prescription's fields, so only the ids that it has already are answered.
+write_dispensing_data() {
+    printf '%s\n' CJ1, '1,試験　患者,1,20000101,,,,,,,' '201,1,試験用錠剤,3,錠,2,999999999,' '301,1,毎食後,7,日分,1,3,,' >q/agent/dispensed.csv
+}
+
 # goes_on_at agent|gateway HOLDER: the stored id gives the stored bytes, and the stored session signs a new document.
 goes_on_at() {
     soon "the stored id at the $1" sign_at "$1" "$2" visit-old

@@ -92,7 +92,7 @@ other_doctors() { b64 "q/other-doctors/$1.xml"; }
 checks_at() { "$1" /v1/verify -d "{\"xml\":\"$(other_doctors "$2")\"}" | grep -o '"checks":{[^}]*}'; }
 
 dispense() {
-    agent /v1/sign -d "{\"holder\":\"ph-1\",\"kind\":\"dispensing\",\"csv\":\"$(b64 q/agent/dispensing.csv)\",
+    agent /v1/sign -d "{\"holder\":\"ph-1\",\"kind\":\"dispensing\",\"csv\":\"$(b64 q/agent/dispensed.csv)\",
         \"prescription\":\"$(other_doctors "$1")\"$waive_field}"
 }
 
@@ -108,6 +108,7 @@ serves_facilities() {
         run "another CA's doctor at the $server" prints '"chain":"passed".*"revocation":"passed"' checks_at "$server" good
         run "a revoked doctor at the $server" prints '"chain":"passed".*"revocation":"failed"' checks_at "$server" revoked
     done
+    write_dispensing_data
     soon "dispensing" prints '"xml"' dispense good
     run "dispensing for the revoked doctor" prints '"code":"prescription-unverified"' dispense revoked
 }

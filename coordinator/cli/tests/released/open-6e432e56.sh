@@ -109,7 +109,7 @@ audits() {
     soon "a new report" report
 }
 
-dispense() { sign_at agent ph-1 "$1" dispensing ",\"kind\":\"dispensing\",\"prescription\":\"$(b64 q/signed/stamped.xml)\""; }
+dispense() { sign_at agent ph-1 "$1" "$2" ",\"kind\":\"dispensing\",\"prescription\":\"$(b64 q/signed/stamped.xml)\""; }
 
 serves_facilities() {
     local server
@@ -117,9 +117,11 @@ serves_facilities() {
     serve gateway "$warifu" gateway serve --config q/gateway/gateway.toml
     goes_on_at agent dr-1
     goes_on_at gateway dr-imported
-    soon "the stored id of a dispensing" dispense dispensed-old
+    soon "the stored id of a dispensing" dispense dispensed-old dispensing
     run "the stored dispensing record" cmp dispensed-old.xml q/signed/dispensing.xml
-    soon "dispensing" dispense dispensed-new
+    run "the stored data under a new id" prints csv-bad-line exits_with 1 dispense dispensed-bad dispensing
+    write_dispensing_data
+    soon "dispensing" dispense dispensed-new dispensed
     run "the dispensing record" verify dispensed-new.xml '.signatures | length == 2'
     for server in agent gateway; do
         soon "the verdict at the $server" is '.valid and (.signatures[0] | .checks.revocation == "passed" and

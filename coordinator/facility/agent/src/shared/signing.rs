@@ -13,7 +13,10 @@ use warifu_client::clock::now;
 use warifu_client::error::chain;
 use warifu_client::terminal::{Draft, TerminalError};
 use warifu_client::verify::{Decision, Warning};
-use warifu_document::{check_data, check_data_inside, dispensing_of_data, prescription_of_data, to_utf8};
+use warifu_document::{
+    CheckedData, DocumentError, Prescriber, check_data, check_data_inside, dispensing_of_data, prescription_of_data,
+    to_utf8,
+};
 use warifu_protocol::canonical::sha256;
 use warifu_protocol::{Blob, DocumentKind, UnixMillis};
 
@@ -47,7 +50,7 @@ impl Agent {
             let read = |request: DocumentRequest| {
                 let state = self.holder(&request.holder)?;
                 self.check_error_switch(&request.holder)?;
-                Ok((state, Job::read(position, request)?))
+                Ok((state, Job::read(position, request, |reference| self.was_sent(reference))?))
             };
             match request.and_then(read) {
                 Ok((state, job)) => {
@@ -99,7 +102,8 @@ impl Agent {
                 accept_unverified_prescription: decision.waives_prescription(),
                 ..submitted.draft
             }));
-            let objection = decision.objection.take().map(ErrorBody::from).or_else(|| obstacle.clone());
+            let of_review = decision.objection.take().map(ErrorBody::from);
+            let objection = document.objection.clone().or(of_review).or_else(|| obstacle.clone());
             reviewed.push((position, document.reference.clone(), decision, warnings));
             documents.push(Document { objection, ..document });
         }
@@ -215,21 +219,26 @@ impl Agent {
 
 impl Job {
     /// Builds the XML document from the request.
-    fn read(position: usize, request: DocumentRequest) -> Result<Self, ErrorBody> {
+    fn read(
+        position: usize,
+        request: DocumentRequest,
+        was_sent: impl Fn(&Reference) -> bool,
+    ) -> Result<Self, ErrorBody> {
         let DocumentRequest { holder, kind, id, csv, xml, prescription, accept_unverified_prescription, waive } =
             request;
         let text = |xml: &Blob| to_utf8(xml.as_slice()).map(std::borrow::Cow::into_owned);
+        let check = |data: &Blob| check_data(data.as_slice(), kind).map_err(DocumentError::from);
         let came_as_xml = xml.is_some();
         let (checked, xml) = match (kind, csv, xml, prescription) {
             (_, None, Some(xml), None) => {
                 let xml = text(&xml)?;
-                (check_data_inside(&xml, kind)?, xml)
+                (check_data_inside(&xml, kind), xml)
             }
             (DocumentKind::Prescription, Some(data), None, None) => {
-                (check_data(data.as_slice(), kind)?, prescription_of_data(data.as_slice()))
+                (check(&data), prescription_of_data(data.as_slice()))
             }
             (DocumentKind::Dispensing, Some(data), None, Some(signed)) => {
-                (check_data(data.as_slice(), kind)?, dispensing_of_data(data.as_slice(), &text(&signed)?)?)
+                (check(&data), dispensing_of_data(data.as_slice(), &text(&signed)?)?)
             }
             (DocumentKind::Dispensing, Some(_), None, None) => {
                 return Err(ErrorBody::with_detail(
@@ -249,7 +258,16 @@ impl Job {
         // The same content without an id is the same document.
         let id = id.unwrap_or_else(|| content[..REFERENCE_DIGITS].parse().expect("hexadecimal digits are allowed"));
         let reference = Reference { holder, kind, id: id.clone() };
-        let document = Document { reference, content, bytes: xml.len(), objection: None };
+        let (checked, objection) = match checked {
+            Ok(checked) => (checked, None),
+            // A release with a laxer check may have signed it, and a repetition must still get that document.
+            Err(refusal) if was_sent(&reference) => {
+                let prescriber = (kind == DocumentKind::Prescription).then(Prescriber::default);
+                (CheckedData { doubts: Vec::new(), prescriber }, Some(refusal.into()))
+            }
+            Err(refusal) => return Err(refusal.into()),
+        };
+        let document = Document { reference, content, bytes: xml.len(), objection };
         let draft = Draft { xml, kind, reference: Some(id), accept_unverified_prescription };
         let (warnings, prescriber) = (Warning::of_data(&checked, now()), checked.prescriber);
         Ok(Self { position, document, submitted: Submitted { draft, prescriber, came_as_xml, waive }, warnings })
