@@ -24,6 +24,7 @@ use crate::shared::driver::Work;
 use crate::shared::error_body::{Code, ErrorBody};
 use crate::shared::holder_state::HolderState;
 use crate::shared::messages::{DocumentRequest, SignedResponse, SigningOutcome};
+use crate::shared::result_cache::ResultCache;
 use crate::shared::review::Submitted;
 use crate::shared::sessions::Agent;
 
@@ -50,7 +51,7 @@ impl Agent {
             let read = |request: DocumentRequest| {
                 let state = self.holder(&request.holder)?;
                 self.check_error_switch(&request.holder)?;
-                Ok((state, Job::read(position, request, |reference| self.was_sent(reference))?))
+                Ok((state, Job::read(position, request, &self.stores.results)?))
             };
             match request.and_then(read) {
                 Ok((state, job)) => {
@@ -219,11 +220,7 @@ impl Agent {
 
 impl Job {
     /// Builds the XML document from the request.
-    fn read(
-        position: usize,
-        request: DocumentRequest,
-        was_sent: impl Fn(&Reference) -> bool,
-    ) -> Result<Self, ErrorBody> {
+    fn read(position: usize, request: DocumentRequest, results: &ResultCache) -> Result<Self, ErrorBody> {
         let DocumentRequest { holder, kind, id, csv, xml, prescription, accept_unverified_prescription, waive } =
             request;
         let text = |xml: &Blob| to_utf8(xml.as_slice()).map(std::borrow::Cow::into_owned);
@@ -261,7 +258,7 @@ impl Job {
         let (checked, objection) = match checked {
             Ok(checked) => (checked, None),
             // A release with a laxer check may have signed it, and a repetition must still get that document.
-            Err(refusal) if was_sent(&reference) => {
+            Err(refusal) if results.find(&reference).is_some_and(|stored| stored.content == content) => {
                 let prescriber = (kind == DocumentKind::Prescription).then(Prescriber::default);
                 (CheckedData { doubts: Vec::new(), prescriber }, Some(refusal.into()))
             }
